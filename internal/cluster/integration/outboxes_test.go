@@ -1,4 +1,4 @@
-package broker_test
+package integration_test
 
 import (
 	"slices"
@@ -6,55 +6,37 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/state"
-	"github.com/uniomq/unio/internal/testkit/memnet"
 	"github.com/uniomq/unio/store"
-	"github.com/uniomq/unio/store/disk"
 )
 
 // formerNode is a single broker whose store gets the outboxes that a cluster would leave.
-type formerNode struct {
-	*broker.Broker
-	t        *testing.T
-	dir      string
-	listener *memnet.Listener
-}
+type formerNode struct{ *machine }
 
-func startFormerNode(t *testing.T) *formerNode {
+func startFormerNode(t *testing.T) formerNode {
 	t.Helper()
-	t.Parallel()
-	n := &formerNode{t: t, dir: t.TempDir()}
-	n.start()
-	return n
+	m := newMachine(t, "", "")
+	m.alone = true
+	m.start()
+	return formerNode{m}
 }
 
-func (n *formerNode) start() {
+func (n formerNode) restart() {
 	n.t.Helper()
-	s, err := disk.Open(n.dir, disk.Options{})
-	if err != nil {
-		n.t.Fatal(err)
-	}
-	n.Broker, n.listener = serve(n.t, broker.Options{Store: s})
-}
-
-func (n *formerNode) restart() {
-	n.t.Helper()
-	if err := n.Shutdown(n.t.Context()); err != nil {
-		n.t.Fatal(err)
-	}
+	n.stop()
 	n.start()
 }
 
-// subscribe gives a client a stored session with a subscription, and disconnects it.
-func (n *formerNode) subscribe(id, filter string) {
+// addSession gives a client a stored session with a subscription, and disconnects it.
+func (n formerNode) addSession(id, filter string) {
 	n.t.Helper()
-	c, _ := connect(n.t, n.listener, stored(id))
-	c.subscribe(filter)
-	c.subscribe("end/" + id)
-	n.Disconnect(id, nil)
+	c, _ := n.connect(id)
+	c.Subscribe(filter, 1)
+	c.Subscribe("end/"+id, 1)
+	_ = c.Close()
 }
 
 // leave puts a Parcel into the outbox of a shard, and returns its number.
-func (n *formerNode) leave(outbox byte, p *broker.Parcel) (number uint64) {
+func (n formerNode) leave(outbox byte, p *broker.Parcel) (number uint64) {
 	n.t.Helper()
 	done := make(chan error)
 	tx := new(store.Tx)
@@ -63,20 +45,20 @@ func (n *formerNode) leave(outbox byte, p *broker.Parcel) (number uint64) {
 		done <- err
 	}
 	tx.Send(outbox, p.Append(nil))
-	n.Store().Commit(tx)
+	n.Broker().Store().Commit(tx)
 	if err := <-done; err != nil {
 		n.t.Fatal(err)
 	}
 	return number
 }
 
-// expect checks all that waits for a client. A last message shows the end of its queue.
-func (n *formerNode) expect(id string, want ...string) {
+// expectQueued checks all that waits for a client. A last message shows the end of its queue.
+func (n formerNode) expectQueued(id string, want ...string) {
 	n.t.Helper()
-	inject(n.t, n.Broker, &store.Message{Topic: "end/" + id, QoS: 1})
-	c, _ := connect(n.t, n.listener, stored(id))
+	n.guest("last").Publish("end/"+id, "", 1)
+	c, _ := n.connect(id)
 	var got []string
-	for m := c.message(); string(m.Topic) != "end/"+id; m = c.message() {
+	for m := c.Message(); string(m.Topic) != "end/"+id; m = c.Message() {
 		got = append(got, string(m.Payload))
 	}
 	if !slices.Equal(got, want) {
@@ -94,13 +76,14 @@ func parcelFor(payload string, qos byte, keys ...string) *broker.Parcel {
 }
 
 func TestLeftoverParcelsArriveOnceAndMakeNoCluster(t *testing.T) {
+	t.Parallel()
 	const outbox = 7
 	n := startFormerNode(t)
-	n.subscribe("served", "t")
-	n.subscribe("waiting", "t")
+	n.addSession("served", "t")
+	n.addSession("waiting", "t")
 	first := n.leave(outbox, parcelFor("1", 2, "served", "waiting"))
 	n.leave(outbox, parcelFor("2", 2, "served", "waiting"))
-	err := state.Commit(n.Store(), func(tx *store.Tx) error {
+	err := state.Commit(n.Broker().Store(), func(tx *store.Tx) error {
 		tx.Once(store.ShardOf("served"), store.OutboxOf(outbox), first)
 		return nil
 	})
@@ -108,17 +91,19 @@ func TestLeftoverParcelsArriveOnceAndMakeNoCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.restart()
-	if owned, version := n.Shards(); n.InCluster() || owned != store.AllShards || version != 0 {
-		t.Errorf("in a cluster: %t, shards: %x, version: %d", n.InCluster(), owned, version)
+	b := n.Broker()
+	if owned, version := b.Shards(); b.InCluster() || owned != store.AllShards || version != 0 {
+		t.Errorf("in a cluster: %t, shards: %x, version: %d", b.InCluster(), owned, version)
 	}
 	n.restart()
-	n.expect("served", "2")
-	n.expect("waiting", "1", "2")
+	n.expectQueued("served", "2")
+	n.expectQueued("waiting", "1", "2")
 }
 
 func TestALeftoverParcelGoesToAnotherMemberIfItsOwnHasLeft(t *testing.T) {
+	t.Parallel()
 	n := startFormerNode(t)
-	n.subscribe("member", "$share/g/t")
+	n.addSession("member", "$share/g/t")
 	for _, p := range []*broker.Parcel{
 		parcelFor("for this member", 2, "member"), parcelFor("for an ended session", 2, "ended"),
 		parcelFor("for a clean session", 1), parcelFor("perhaps received", 2),
@@ -131,23 +116,25 @@ func TestALeftoverParcelGoesToAnotherMemberIfItsOwnHasLeft(t *testing.T) {
 	}
 	n.restart()
 	n.restart()
-	n.expect("member", "for this member", "for an ended session", "for a clean session")
+	n.expectQueued("member", "for this member", "for an ended session", "for a clean session")
 }
 
 func TestALeftoverParcelReachesTheGroupsThatItsNodeDidNotKnow(t *testing.T) {
+	t.Parallel()
 	n := startFormerNode(t)
-	n.subscribe("known", "$share/known/t")
-	n.subscribe("unknown", "$share/unknown/t")
+	n.addSession("known", "$share/known/t")
+	n.addSession("unknown", "$share/unknown/t")
 	p := parcelFor("1", 1, "unknown")
 	p.Served = &[]string{"$share/known/t"}
 	n.leave(0, p)
 	n.restart()
 	n.restart()
-	n.expect("known")
-	n.expect("unknown", "1")
+	n.expectQueued("known")
+	n.expectQueued("unknown", "1")
 }
 
 func TestALeftoverParcelReplacesNoLaterRetainedMessage(t *testing.T) {
+	t.Parallel()
 	n := startFormerNode(t)
 	leave := func(outbox byte, payload string, accepted int64) {
 		p := parcelFor(payload, 1, "t")
@@ -157,7 +144,7 @@ func TestALeftoverParcelReplacesNoLaterRetainedMessage(t *testing.T) {
 	expect := func(want string) {
 		t.Helper()
 		n.restart()
-		if m := n.Retained().Get("t"); m == nil || string(m.Payload) != want {
+		if m := n.Broker().Retained().Get("t"); m == nil || string(m.Payload) != want {
 			t.Errorf("the retained message is %+v, want %s", m, want)
 		}
 	}
