@@ -42,12 +42,8 @@ test: ## run the quick tests, which need only Go
 e2e: ## run the tests that need other programs, root or many processes (the packages that .ci/long installs)
 	tools/e2e.sh
 
-# A cluster has an older level until its last node is upgraded, and routing then takes other paths.
-# The test that is skipped there checks a promise that begins with level 6.
 fullsize: ## run the randomized and exhaustive tests at full size, without the race detector
 	go test -count=1 -vet=off -tags e2e -timeout 30m $$(grep -rl --include='*_test.go' 'testenv\.Sample' . | xargs -n1 dirname | sort -u)
-	go test -count=1 -vet=off -tags e2e -timeout 30m ./internal/cluster/routing -level 5 \
-		-skip TestAnInheritedMessageReplacesNoNewerRetainedOne
 
 GREED ?= 60s
 greedy: ## run a greedy tenant beside a quiet one for GREED, and the same on the public broker; then measure the quiet one's p99

@@ -35,8 +35,8 @@
 //
 // # Plumbing
 //
-// These names are exported for the unio command. They stay compatible, but a program that embeds
-// the server can ignore them:
+// These names are exported for the unio command. They may change in any release, and a program that
+// embeds the server can ignore them:
 //
 //   - Checks without a running server: [CheckFiles], [Explain], [ParseQuestion], [ListenerName] and
 //     [StoreSync], with the types [Question], [Answer], [Explanation], [NearMiss], [Replacement]
@@ -487,7 +487,7 @@ func (s *Server) start() error {
 			return err
 		}
 	}
-	started := s.admin.Starting(s.cluster.StartWait(), s.starts)
+	started := s.admin.Starting(s.cluster.StartWait(), s.starts, s.cluster.AwaitsUpgrade)
 	if err := s.parts.Start(); err != nil {
 		return err
 	}

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"context"
 	"time"
 
 	"github.com/uniomq/unio/store"
@@ -22,7 +21,7 @@ type Birth struct {
 	Client, Connection uint64
 }
 
-// numberer is a Cluster that gives out these numbers. Only ClaimAs and Gaining may wait.
+// numberer is a Cluster that gives out these numbers. Only Gaining may wait.
 type numberer interface {
 	// NumberConnection returns the number for a CONNECT that was just read from a client's socket,
 	// in which it has waited for some time. isKnown is false if the system cannot tell for how
@@ -30,21 +29,11 @@ type numberer interface {
 	NumberConnection(waited time.Duration, isKnown bool) uint64
 	// NextNumber returns a number that is higher than all so far.
 	NextNumber() uint64
-	// ComparesNumbers reports whether all brokers do so.
-	ComparesNumbers() bool
-	// ClaimAs is Claim for a connection with a number, or with 0 if it has none. The result is 0 if
-	// the client has had a later connection.
-	ClaimAs(
-		ctx context.Context, key string, number uint64, stored bool,
-		stays func(context.Context) error,
-	) (claim uint64)
-	// BirthOf returns the Birth of a message that is routed now, or nil unless ComparesNumbers.
-	// connection is 0 if the message is of no known connection.
+	// BirthOf returns the Birth of a message that is routed now. connection is 0 if the message
+	// is of no known connection.
 	BirthOf(origin store.Origin, key string, connection uint64) *Birth
 	// DateDoubt returns how much later than this broker's date that of the cluster may be.
 	DateDoubt() time.Duration
-	// StoresSkips reports whether all brokers read the records of calendar.Calendar.StoreSkips.
-	StoresSkips() bool
 	// Gaining is called before Gained, and may read the store.
 	Gaining(shard byte)
 }
@@ -55,14 +44,12 @@ type author struct {
 	connection uint64
 }
 
-func (m *member) comparesNumbers() bool { return m.node != nil && m.node.ComparesNumbers() }
-
 // number gives a connection its number, unless it has brought one from the broker with its socket.
 func (m *member) number(c *conn) {
 	if f, ok := c.Net().(*forwardedConn); ok {
 		c.withExtra().born = f.born
-	} else if m.node != nil {
-		c.withExtra().born = m.node.NumberConnection(c.SinceRequest())
+	} else {
+		c.withExtra().born = m.NumberConnection(c.SinceRequest())
 	}
 }
 
@@ -73,41 +60,38 @@ const lateConnect = 2 * time.Second
 // numberSuffices reports whether a forwarded connection cannot displace a later one. Then nobody
 // needs to ask whether its client is still there.
 func (m *member) numberSuffices(f *forwardedConn) bool {
-	if f.born == 0 || !m.comparesNumbers() {
+	if f.born == 0 {
 		return false
 	}
-	return f.moved || m.node.NextNumber() < f.born+uint64(lateConnect.Microseconds())
+	return f.moved || m.NextNumber() < f.born+uint64(lateConnect.Microseconds())
 }
 
 // serialOf returns Client.Serial for a connection that is being accepted, or 0 without a cluster. A
 // connection that has followed its session keeps its claim, but counts as a new one here.
 func (m *member) serialOf(c *conn) uint64 {
-	if m.node != nil && c.sub.Ref() != 0 && c.claim() != 0 {
-		return m.node.NextNumber()
+	if m.mode.inCluster() && c.sub.Ref() != 0 && c.claim() != 0 {
+		return m.NextNumber()
 	}
 	return c.claim()
 }
 
-// birthOf returns the Birth of bt.message, which is retained or a will. It may return nil.
+// birthOf returns the Birth of bt.message, which is retained or a will.
 func (m *member) birthOf(bt *batch) *Birth {
-	if m.node == nil {
-		return nil
-	}
 	// bt.author is about this message only if that is a will, or is from a session.
 	var by author
 	if bt.message.from != nil || bt.message.origin == store.OriginWill {
 		by = bt.author
 	}
-	return m.node.BirthOf(bt.message.origin, by.key, by.connection)
+	return m.BirthOf(bt.message.origin, by.key, by.connection)
 }
 
 // allowForUncertainDate makes bt.message expire later while the cluster has had to guess its date.
 // The date may then step forward, and brokers that come later would not know of that step.
 func (m *member) allowForUncertainDate(bt *batch) {
-	if m.node == nil || !bt.message.hasExpiry {
+	if !bt.message.hasExpiry {
 		return
 	}
-	if uncertainty := m.node.DateDoubt(); uncertainty > 0 {
+	if uncertainty := m.DateDoubt(); uncertainty > 0 {
 		later := *bt.kept()
 		later.Expires += uncertainty.Milliseconds()
 		bt.message.stored = &later

@@ -38,6 +38,14 @@ type Cluster interface {
 	ClientRegistry
 	SubscriptionObserver
 	ParcelRouter
+	orderly
+	outboxPacer
+	willKeeper
+	numberer
+	batcher
+	keyedRouter
+	caller
+	suspendable
 }
 
 // A ShardObserver is the part of a [Cluster] that is told which shards this broker owns.
@@ -63,7 +71,7 @@ type SessionLocator interface {
 	// Home returns the node with the stored sessions of a shard. It may wait for one.
 	Home(ctx context.Context, shard byte) (node uint64, err error)
 	// Forward connects to the broker of another node, which serves the client of this connection by
-	// [Broker.ServeForwarded].
+	// [Broker.AcceptForwarded].
 	Forward(ctx context.Context, node uint64, f *Forwarded) (net.Conn, error)
 	// Reference returns Door.Reference of the same door of another node; 0: of any other one. It is
 	// empty if there is none.
@@ -83,10 +91,12 @@ type ClientRegistry interface {
 	// returns false. If it is of another broker, the Cluster calls [Broker.Evict]. Release ends the
 	// claim.
 	//
-	// If Claim has to ask again, it calls stays first. After an error the client has left, and
-	// there is no claim.
+	// number is that of the connection, or 0 if it has none. If Claim has to ask again, it calls
+	// stays first, which fails if the client has left. The result is 0 then, and if the client has
+	// had a later connection.
 	Claim(
-		ctx context.Context, key string, stored bool, stays func(context.Context) error,
+		ctx context.Context, key string, number uint64, stored bool,
+		stays func(context.Context) error,
 	) (claim uint64)
 	Holds(key string, claim uint64) bool
 	Release(key string, claim uint64)

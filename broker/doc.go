@@ -65,7 +65,8 @@
 // # Plumbing
 //
 // Most other exported names exist because the features of package unio are built on this package's
-// public API. They stay compatible, but a program that embeds a broker can ignore them:
+// public API. They may change in any release, and a program that embeds a broker can ignore
+// them:
 //
 //   - Clustering: [Broker.InCluster], [Broker.RunOnOne] and [Broker.Shards]. The names by which the
 //     engine and the cluster meet are marked as deprecated.

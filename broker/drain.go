@@ -38,10 +38,8 @@ func (b *Broker) Drain(ctx context.Context, over time.Duration) {
 // true.
 func (b *Broker) shed(ctx context.Context, over time.Duration, stored bool) {
 	var ends []func()
-	// Connections can follow their sessions only if all brokers of the cluster know tickets.
-	moves := b.cluster.calls()
 	b.connections.each(func(c *conn) {
-		if m := c.movable(); moves && m != nil && m.forwarded {
+		if m := c.movable(); m != nil && m.forwarded {
 			return // it follows its session
 		}
 		if c.proxy() != nil || c.accepted() && c.ns.hasClients() && (stored || c.sub.Ref() == 0) {

@@ -56,6 +56,3 @@ func serveOn(t testing.TB, b *Broker, l net.Listener) (shutdown func()) {
 	t.Cleanup(shutdown)
 	return shutdown
 }
-
-// FullCluster lets a test assert that the node of a cluster has all methods.
-type FullCluster = clusterNode

@@ -7,7 +7,6 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/ownership"
@@ -244,38 +243,18 @@ type forwardedConn struct {
 	moved         bool
 	transport     *Transport
 	lacks         string // one of Forwarded.Services that this broker does not have
-	closed        func() // may be nil
 }
 
 func (c *forwardedConn) RemoteAddr() net.Addr { return c.remote }
 func (c *forwardedConn) LocalAddr() net.Addr  { return c.local }
 
-func (c *forwardedConn) Close() error {
-	if c.closed != nil {
-		c.closed()
-	}
-	return c.Conn.Close()
-}
-
-// ServeForwarded serves a client that another broker has accepted. It returns when the connection
-// has ended.
+// AcceptForwarded begins to serve a client that another broker has accepted.
 //
 // Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
-func (b *Broker) ServeForwarded(f *Forwarded, nc net.Conn) {
-	ended := make(chan struct{})
-	b.acceptForwarded(f, nc, sync.OnceFunc(func() { close(ended) }))
-	<-ended
-}
-
-// AcceptForwarded is ServeForwarded, but returns at once.
-//
-// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
-func (b *Broker) AcceptForwarded(f *Forwarded, nc net.Conn) { b.acceptForwarded(f, nc, nil) }
-
-func (b *Broker) acceptForwarded(f *Forwarded, nc net.Conn, closed func()) {
+func (b *Broker) AcceptForwarded(f *Forwarded, nc net.Conn) {
 	c := &forwardedConn{
 		Conn: nc, remote: f.Remote.addr(), local: f.Local.addr(), transport: f.Transport,
-		node: f.Node, number: f.Number, born: f.Born, moved: f.Moved, closed: closed,
+		node: f.Node, number: f.Number, born: f.Born, moved: f.Moved,
 	}
 	for name := range strings.SplitSeq(f.Services, "\n") {
 		if name != "" && !slices.Contains(b.options.Load().serviceNames(), name) {

@@ -19,12 +19,9 @@ type willKeeper interface {
 	// arrived, and until other brokers have w, which may be nil. The Cluster calls end if it has
 	// published w while the connection lasts.
 	Accept(ctx context.Context, key string, claim uint64, w *store.Will, end func(error))
-	// EndWill says that the connection has ended. m is what must be published, or nil. If kept is
-	// false, the broker publishes it. After an error nobody does.
-	EndWill(key string, claim uint64, m *store.Message) (kept bool, err error)
-	// SharesWills reports whether all brokers know this. Only then may an outbox have a will at
-	// QoS 0.
-	SharesWills() bool
+	// EndWill says that the connection has ended. m is what must be published, or nil. After an
+	// error nobody publishes it.
+	EndWill(key string, claim uint64, m *store.Message) error
 	// Publishing says that a will of a client is on its way until done is called.
 	Publishing(clientID string) (done func())
 	// WasPaused reports whether this broker has just stood still. Confirm then waits until it knows
@@ -36,14 +33,9 @@ type willKeeper interface {
 	HasStaleRoutes() bool
 }
 
-// beginWill tells the Cluster that a will is about to be published. arrived, if not nil, must be
-// called when the will has left the outbox. anyQoS says that the outbox also takes one at QoS 0.
-func (m *member) beginWill(clientID string) (arrived func(), anyQoS bool) {
-	if m.node == nil {
-		return nil, false
-	}
-	return m.node.Publishing(clientID), m.node.SharesWills()
-}
+// beginWill tells the Cluster that a will is about to be published. arrived must be called when the
+// will has left the outbox.
+func (m *member) beginWill(clientID string) (arrived func()) { return m.Publishing(clientID) }
 
 var errStopping = fmt.Errorf("the node is stopping: %w", mqtt.ServerUnavailable)
 
@@ -51,41 +43,34 @@ var errStopping = fmt.Errorf("the node is stopping: %w", mqtt.ServerUnavailable)
 // connections have arrived. If the session is not stored, it also gives its will to the other
 // brokers, which publish it if this one is lost. A stored session has its will in the store.
 func (m *member) accept(ctx context.Context, c *conn, sub *subscriber) error {
-	switch w := c.will(); {
-	case m.node == nil:
-	case w != nil && sub.Ref() == 0:
-		m.node.Accept(ctx, sub.key, c.claim(), &w.Will, func(err error) { c.Close(err) })
-		if m.proxies.IsStopping() { // the last wills may have been published without this one
-			if _, err := m.node.EndWill(sub.key, c.claim(), nil); err != nil {
-				return err
-			}
-			return errStopping
+	w := c.will()
+	if w == nil || sub.Ref() != 0 {
+		m.Accept(ctx, sub.key, c.claim(), nil, nil)
+		return nil
+	}
+	m.Accept(ctx, sub.key, c.claim(), &w.Will, func(err error) { c.Close(err) })
+	if m.proxies.IsStopping() { // the last wills may have been published without this one
+		if err := m.EndWill(sub.key, c.claim(), nil); err != nil {
+			return err
 		}
-	default:
-		m.node.Accept(ctx, sub.key, c.claim(), nil, nil)
+		return errStopping
 	}
 	return nil
 }
 
 // endWill disposes of the will of a session that ends with c. w is nil if the will is discarded. If
 // other brokers hold the will, the Cluster must learn of the end in either case. It then publishes
-// the will, or leaves that to this broker.
+// the will.
 func (m *member) endWill(c *conn, sub *subscriber, w *will) {
 	b := c.b
-	if m.node == nil || sub.Ref() != 0 || c.will() == nil {
+	if sub.Ref() != 0 || c.will() == nil {
 		b.wills.publishWill(w, sub)
 		return
 	}
 	end := func() {
-		m := b.wills.acceptWill(w)
-		kept, err := b.cluster.node.EndWill(c.sessionKey(), c.claim(), m)
-		switch {
-		case err != nil:
-			b.lose(b.sessionOf(m), DropStoreFull, m.Topic)
-		case !kept && m != nil:
-			bt := b.newBatch()
-			b.wills.routeWill(bt, w.client, nil, m, 0)
-			bt.finish(nil)
+		accepted := b.wills.acceptWill(w)
+		if m.EndWill(c.sessionKey(), c.claim(), accepted) != nil {
+			b.lose(b.sessionOf(accepted), DropStoreFull, accepted.Topic)
 		}
 	}
 	// A hook may wait for this will, and must not hold up the caller.
@@ -134,7 +119,7 @@ func PublishKeptWills(b *Broker, wills []KeptWill, v store.Value, done func(erro
 		bt.author = author{w.Key, w.Claim}
 		// Only the shard of the Ref matters: it selects the outbox.
 		b.wills.routeWill(bt, nil, nil, w.Message, store.RefOf(shard, 1))
-		if done, _ := b.mode.beginWill(w.Message.ClientID); done != nil {
+		if done := b.mode.beginWill(w.Message.ClientID); done != nil {
 			arrived = append(arrived, done)
 		}
 	}

@@ -13,21 +13,6 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// clusterNode is all that the broker needs of a node of Unio's own cluster. The released Cluster
-// cannot grow, so a broker also works with one that has none of the further methods.
-type clusterNode interface {
-	Cluster
-	orderly
-	outboxPacer
-	willKeeper
-	numberer
-	batcher
-	keyedRouter
-	caller
-	ticketChecker
-	suspendable
-}
-
 // member is the mode of a broker in a cluster, with the state that only such a broker has.
 type member struct {
 	*environment
@@ -36,8 +21,6 @@ type member struct {
 	retained *retainedMessages
 
 	Cluster
-	// node is the Cluster if that is a clusterNode, and else nil.
-	node clusterNode
 
 	shards    ownership.Shards
 	obsolete  []store.Ref // sessions in a shard that is being gained, which must end
@@ -54,12 +37,9 @@ func (m *member) join(c Cluster, r *store.Recovery) {
 	for shard := range store.AllShards.All {
 		m.retained.ledger.SetOwned(shard, false)
 	}
-	m.node, _ = c.(clusterNode)
-	m.retained.owners = lookup.New(m.node)
-	m.moves.environment, m.moves.node, m.moves.cluster = m.environment, c, m.node
-	if m.node != nil {
-		m.node.OnSuspend(m.admission.suspend)
-	}
+	m.retained.owners = lookup.New(c)
+	m.moves.environment, m.moves.node = m.environment, c
+	c.OnSuspend(m.admission.suspend)
 	r.RetainedOf, r.Parcel = m.loadRetained, m.restoreParcel
 	r.Gained, r.Lost = m.gainShard, m.loseShard
 	r.Dropped = func(key, topic, publisher string) {
@@ -96,16 +76,12 @@ func (m *member) claim(ctx context.Context, c *conn, in *login) error {
 		in.term = term
 	}
 	isPresent := func(ctx context.Context) error { return c.checkPresence(ctx, in) }
-	if m.node == nil {
-		x.claim = m.Claim(ctx, key, stored, isPresent)
-	} else {
-		x.claim = m.node.ClaimAs(ctx, key, x.born, stored, isPresent)
-	}
+	x.claim = m.Claim(ctx, key, x.born, stored, isPresent)
 	if !c.holdsClaim() {
 		return sessiontable.ErrSuperseded
 	}
 	// The will carries the number of its connection, which orders it against later connections.
-	if x.will != nil && m.comparesNumbers() {
+	if x.will != nil {
 		x.will.setConnection(x.claim)
 	}
 	return nil
@@ -141,7 +117,7 @@ func (*member) inCluster() bool { return true }
 func (m *member) ownedShards() (store.ShardSet, uint64) { return m.shards.Get() }
 
 func (m *member) storeSkips(shard byte) {
-	if m.shards.Has(shard) && m.node != nil && m.node.StoresSkips() {
+	if m.shards.Has(shard) {
 		m.calendar.StoreSkips(m.store, shard)
 	}
 }

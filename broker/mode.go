@@ -40,8 +40,8 @@ type sessionMode interface {
 	// endWill disposes of the will of a session that ends with c. w is nil if it is discarded.
 	endWill(c *conn, sub *subscriber, w *will)
 	// beginWill says that a will is about to be published. arrived, if not nil, must be called
-	// when it has left the outbox. anyQoS says that the outbox also takes a will at QoS 0.
-	beginWill(clientID string) (arrived func(), anyQoS bool)
+	// when it has left the outbox.
+	beginWill(clientID string) (arrived func())
 
 	// owns reports whether this broker may change a stored session.
 	owns(sub *subscriber) bool
@@ -118,7 +118,7 @@ func (*alone) inCluster() bool                                  { return false }
 func (*alone) ownedShards() (store.ShardSet, uint64)            { return store.AllShards, 0 }
 func (*alone) storeSkips(byte)                                  {}
 func (*alone) endWill(c *conn, sub *subscriber, w *will)        { c.b.wills.publishWill(w, sub) }
-func (*alone) beginWill(string) (func(), bool)                  { return nil, false }
+func (*alone) beginWill(string) func()                          { return nil }
 func (*alone) announce(*batch, bool) bool                       { return false }
 func (*alone) mayRoute(*conn, *batch, bool) (bool, error)       { return false, nil }
 func (*alone) mayRetain(*conn, *batch) (bool, error)            { return false, nil }

@@ -140,8 +140,7 @@ func (m *member) handOver(shards []byte, stopping bool) {
 	if stopping {
 		m.proxies.SetStopping()
 	}
-	// Connections move only if all brokers know tickets.
-	if !m.calls() {
+	if !m.mode.inCluster() {
 		return
 	}
 	logins, cancel := context.WithTimeout(m.ctx, quiesceTime)

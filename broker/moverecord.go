@@ -13,8 +13,7 @@ import (
 // the moving connection until the session gets its next one (ADR 115).
 type moveRecords struct {
 	*environment
-	node    interface{ Node() uint64 }
-	cluster ticketChecker // It is nil if the Cluster is no clusterNode.
+	node interface{ Node() uint64 }
 }
 
 // moveTable is the table of the store with these records, by the key of the session.
@@ -22,12 +21,6 @@ const moveTable = "cluster/moves"
 
 // moveRecordVersion is the first byte of a record.
 const moveRecordVersion = 1
-
-// ticketChecker is a Cluster that knows whether a ticket needs a record.
-type ticketChecker interface {
-	// RecordsMoves reports whether all brokers write the records.
-	RecordsMoves() bool
-}
 
 // moveRecord names a connection by the node with its socket, and by its number there.
 func moveRecord(node, number uint64) []byte {
@@ -54,10 +47,6 @@ func (r *moveRecords) write(c *conn) {
 // admits reports whether the store names a connection that has come with a ticket. It may wait for
 // the disk.
 func (r *moveRecords) admits(c *conn) bool {
-	// While some broker does not write records, a missing one proves nothing.
-	if r.cluster == nil || !r.cluster.RecordsMoves() {
-		return true
-	}
 	record, _, err := r.store.Get(moveTable, c.sessionKey())
 	return err == nil && bytes.Equal(record, r.recordOf(c))
 }

@@ -35,8 +35,8 @@ type outboxPacer interface {
 
 // paceOutbox makes a commit wait for the subscribers on other brokers, if there is a cluster.
 func (m *member) paceOutbox(cm *commit, shard byte) {
-	if m.node != nil {
-		m.node.PaceOutbox(shard)
+	if m.mode.inCluster() {
+		m.PaceOutbox(shard)
 		cm.paced = true
 	}
 }
@@ -56,9 +56,7 @@ func (*member) order(c *conn, bt *batch, p *mqtt.Publish) {
 // committed makes the acknowledgements of a durable commit wait until the Parcels that it has put
 // into outboxes have arrived.
 func (m *member) committed(cm *commit) {
-	if m.node != nil {
-		m.awaitOutbox(cm, &cm.events, cm.clusterAnswered)
-	}
+	m.awaitOutbox(cm, &cm.events, cm.clusterAnswered)
 }
 
 // usesOutbox reports whether a message at QoS 1 or 2 goes through the outbox of the session. One at
@@ -102,7 +100,7 @@ func (m *member) awaitOutbox(cm *commit, left *atomic.Int32, arrived func(error)
 	for i := range cm.tx.Commands {
 		if c := &cm.tx.Commands[i]; c.Op == store.Send && !c.Void {
 			left.Add(1)
-			m.node.Relayed(c.Ref.Shard(), c.Ordinal, arrived)
+			m.Relayed(c.Ref.Shard(), c.Ordinal, arrived)
 		}
 	}
 }
@@ -110,12 +108,12 @@ func (m *member) awaitOutbox(cm *commit, left *atomic.Int32, arrived func(error)
 // beginRetaining makes announcements of new subscriptions wait for the commit, so that those which
 // miss bt.message get it as a retained message. It is called before the message is matched.
 func (m *member) beginRetaining(bt *batch) {
-	if bt.message.qos == 0 || m.node == nil {
+	if bt.message.qos == 0 {
 		return
 	}
 	bt.stage()
 	if bt.commit.retaining == nil {
-		bt.commit.retaining = m.node.Retaining()
+		bt.commit.retaining = m.Retaining()
 	}
 }
 

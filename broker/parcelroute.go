@@ -153,8 +153,8 @@ func (m *member) sendParcels(bt *batch, c *conn) {
 	// A client or a caller that learns of a failure sends the message again. Otherwise it is lost.
 	unattended := c == nil && cm.then == nil
 	sentOnce := func(p *Parcel) bool { return unattended || p.Message.Origin == store.OriginWill }
-	if m.node != nil && len(bt.parcels) > 0 && !slices.ContainsFunc(bt.parcels, sentOnce) {
-		m.node.SendAll(bt.parcels, ready)
+	if len(bt.parcels) > 0 && !slices.ContainsFunc(bt.parcels, sentOnce) {
+		m.SendAll(bt.parcels, ready)
 		bt.parcels = slices.Delete(bt.parcels, 0, len(bt.parcels))
 	}
 	for i, p := range bt.parcels {
@@ -178,8 +178,8 @@ func (m *member) sendParcels(bt *batch, c *conn) {
 		cm.endRetaining() // the announcement would wait for it
 		cm.events.Add(1)
 		// A client's subscription that must miss no acknowledged message fails without a majority.
-		if m.node != nil && c != nil && (promises || c.sub.Ref() != 0) {
-			m.node.AnnouncedToMost(cm.clusterAnswered)
+		if c != nil && (promises || c.sub.Ref() != 0) {
+			m.AnnouncedToMost(cm.clusterAnswered)
 		} else {
 			m.Announced(cm.countDown)
 		}

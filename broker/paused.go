@@ -22,7 +22,7 @@ func (m *member) mayRoute(c *conn, bt *batch, needsOutbox bool) (hold bool, err 
 			return hold, err
 		}
 	}
-	if m.node == nil || !m.node.HasStaleRoutes() {
+	if !m.HasStaleRoutes() {
 		return false, nil
 	}
 	if !bt.readyToWait(c) {
@@ -30,7 +30,7 @@ func (m *member) mayRoute(c *conn, bt *batch, needsOutbox bool) (hold bool, err 
 	}
 	c.beginWait()
 	defer c.endWait()
-	for m.node.HasStaleRoutes() {
+	for m.HasStaleRoutes() {
 		if !clock.Sleep(c.b.ctx, routesCheck) {
 			return false, mqtt.ServerShuttingDown
 		}
@@ -42,11 +42,11 @@ func (m *member) mayRoute(c *conn, bt *batch, needsOutbox bool) (hold bool, err 
 // connection still has its client id. On an event loop it returns hold instead of waiting.
 func (m *member) mayRetain(c *conn, bt *batch) (hold bool, err error) {
 	// the message may have lain in its socket while this broker was paused
-	if m.node != nil && c.claim() != 0 && m.node.WasPaused() {
+	if c.claim() != 0 && m.WasPaused() {
 		if !bt.readyToWait(c) {
 			return true, nil
 		}
-		if err := m.node.Confirm(c.b.ctx, c.sessionKey(), c.claim()); err != nil {
+		if err := m.Confirm(c.b.ctx, c.sessionKey(), c.claim()); err != nil {
 			return false, err
 		}
 	}

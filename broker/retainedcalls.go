@@ -14,13 +14,9 @@ import (
 // caller is a Cluster that carries requests to [Broker.ServeCall].
 type caller interface {
 	lookup.Owners
-	// Calls reports whether all brokers know these requests, and the tickets of move.go.
-	Calls() bool
 	// RetainedChanged tells the other brokers of a change that no Parcel has made.
 	RetainedChanged(topic string, done func())
 }
-
-func (m *member) calls() bool { return m.node != nil && m.node.Calls() }
 
 // ServeCall answers a request of another broker about retained messages. It may wait. The answer is
 // empty if this broker does not own the shards. It is for a Cluster.
@@ -58,7 +54,7 @@ func (b *Broker) serveChange(r *lookup.Request, answer func([]byte)) {
 		}
 	}
 	n, err := change([]*store.Message{m})
-	b.cluster.node.RetainedChanged(m.Topic, func() {
+	b.cluster.RetainedChanged(m.Topic, func() {
 		if err != nil {
 			answer(nil)
 			return

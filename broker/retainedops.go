@@ -165,7 +165,7 @@ const branchChunk = 64
 // returns how many messages it has deleted. A few hundred messages at a time are best. If the store
 // fails, the messages are gone until the next start.
 func (r Retained) Delete(messages []*store.Message) (n int, err error) {
-	if !r.local && r.b.cluster.calls() {
+	if !r.local && r.b.InCluster() {
 		return r.atOwners(lookup.Delete, messages, r.Local().Delete)
 	}
 	return r.change(func(bt *batch) (n int) {
@@ -187,7 +187,7 @@ func (r Retained) Restore(messages []*store.Message) (n int, err error) {
 	if r.b.isFull() || r.b.memory.IsExhausted() {
 		return 0, errNoCapacity
 	}
-	if !r.local && r.b.cluster.calls() {
+	if !r.local && r.b.InCluster() {
 		return r.atOwners(lookup.Restore, messages, r.Local().Restore)
 	}
 	return r.change(func(bt *batch) (n int) {

@@ -14,11 +14,7 @@ import (
 //
 // Whether a name was verified is stored with the message. So a message that the broker has accepted
 // without these options has no sender-username.
-type SenderOptions struct {
-	// MayStore reports whether all brokers of a cluster can read messages that record a verified
-	// login. It must not wait. Nil means that they can.
-	MayStore func() bool
-}
+type SenderOptions struct{}
 
 // The names of the user properties.
 const (
@@ -29,10 +25,7 @@ const (
 // recordsLogin reports whether the messages of a client say that its user name was verified. o may
 // be nil.
 func (o *SenderOptions) recordsLogin(c *Client) bool {
-	if o == nil || !c.LoggedIn || c.Listener == LinkListener {
-		return false
-	}
-	return o.MayStore == nil || o.MayStore()
+	return o != nil && c.LoggedIn && c.Listener != LinkListener
 }
 
 // nameSender replaces what bt.out says about its publisher. If m is nil, the message is bt.message.

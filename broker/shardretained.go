@@ -16,9 +16,7 @@ func (b *Broker) ReplaceRetained(shard byte, all []*store.Message) {
 // loadRetained takes the retained messages of a shard that this broker is gaining from the store.
 // It first tells the Cluster, which may read the store then.
 func (m *member) loadRetained(shard byte, all []*store.Message) {
-	if n := m.node; n != nil {
-		n.Gaining(shard)
-	}
+	m.Gaining(shard)
 	m.retained.shards.Load(shard, all)
 }
 

@@ -46,8 +46,8 @@ func (m *member) parcelByKey(bt *batch, p *Parcel) *Parcel {
 	if bt.audience() != "" {
 		return new(Parcel) // it has no place
 	}
-	if key, ok := bt.shareKey(p.Group); ok && m.node != nil {
-		return cmp.Or(m.node.MemberFor(p.Group, key, bt.message.qos), p)
+	if key, ok := bt.shareKey(p.Group); ok {
+		return cmp.Or(m.MemberFor(p.Group, key, bt.message.qos), p)
 	}
 	return p
 }

@@ -161,14 +161,14 @@ func (ws *willPublisher) publishWill(w *will, sub *subscriber) {
 		return
 	}
 	ref := sub.Ref()
-	arrived, anyQoS := ws.mode.beginWill(w.client.ID)
+	arrived := ws.mode.beginWill(w.client.ID)
 	// clearedIn is the term in which an earlier transaction has cleared the will, or nil.
 	publish := func(bt *batch, clearedIn *ownership.Term) {
 		bt.author = author{sub.key, w.connection()}
 		switch m := ws.acceptWill(w); {
 		case m == nil:
 		// In a cluster such a will goes through the outbox of a stored session's shard.
-		case m.QoS > 0 || anyQoS:
+		case m.QoS > 0 || ws.mode.inCluster():
 			ws.routeWill(bt, w.client, sub, m, ref)
 			if clearedIn != nil {
 				bt.finishWillIn(clearedIn, m)

@@ -57,7 +57,7 @@ func TestADrainedNodeHandsOverOnceItIsEmpty(t *testing.T) {
 		var handovers atomic.Int64
 		d := &drainer{
 			log: slog.New(slog.DiscardHandler), stop: t.Context(), spawn: func(f func()) { go f() },
-			members: membersAt(1, 2), broker: idleBroker{}, isEmpty: isEmpty.Load,
+			members: listOf(2), broker: idleBroker{}, isEmpty: isEmpty.Load,
 			handOver: func(context.Context) error {
 				handovers.Add(1)
 				return nil
@@ -87,7 +87,7 @@ func TestADrainThatIsTakenBackBeforeItBeginsLeavesTheNodeOpen(t *testing.T) {
 	b := broker.Make()
 	var spawned []func()
 	d := &drainer{
-		log: slog.New(slog.DiscardHandler), stop: t.Context(), members: membersAt(1, 2), broker: b,
+		log: slog.New(slog.DiscardHandler), stop: t.Context(), members: listOf(2), broker: b,
 		spawn:   func(f func()) { spawned = append(spawned, f) },
 		isEmpty: func() bool { return true },
 	}

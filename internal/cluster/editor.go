@@ -18,7 +18,6 @@ import (
 // which take effect later, or get lost.
 type memberLog interface {
 	Members() []replica.Member
-	Level() int
 	Set(m replica.Member) error
 	Replace(old uint64, m replica.Member) error
 	Remove(id uint64) error
@@ -78,9 +77,10 @@ func (e *memberEditor) admit(m replica.Member) error {
 			m.Address,
 		)
 	}
+	all := e.list.Members()
 	// A member's Level is the newest version of the cluster's formats that its release knows. The
 	// cluster uses the lowest one of its members, and cannot go back to a lower one.
-	if level := e.list.Level(); m.Level < level {
+	if level := replica.Level(all); m.Level < level {
 		return fmt.Errorf(
 			"the cluster uses format level %d, and the new node supports only %d: install a "+
 				"newer version of Unio there",
@@ -88,11 +88,8 @@ func (e *memberEditor) admit(m replica.Member) error {
 			m.Level,
 		)
 	}
-	all := e.list.Members()
-	// The new entry inherits whether the cluster goes from 3 to 5 replicas by itself. Its
-	// cluster_replicas is dropped while a member's release would not understand it.
+	// The new entry inherits whether the cluster goes from 3 to 5 replicas by itself.
 	m.Grows = replica.Grows(all)
-	m.Replicas = replicasAtLevel(m.Replicas, e.members.level())
 	for _, old := range all {
 		if old.ID != m.ID && old.Address == m.Address {
 			if err := e.replace(&old, m); err != nil {

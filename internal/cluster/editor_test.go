@@ -39,7 +39,6 @@ type lossyLog struct {
 }
 
 func (l *lossyLog) Members() []replica.Member  { return slices.Clone(l.all) }
-func (*lossyLog) Level() int                   { return 1 }
 func (l *lossyLog) Set(m replica.Member) error { return l.Replace(m.ID, m) }
 func (*lossyLog) Remove(uint64) error          { return errors.ErrUnsupported }
 
@@ -55,7 +54,7 @@ func (l *lossyLog) Replace(old uint64, m replica.Member) error {
 func TestANewNodeReplacesOnlyALostMemberAtItsAddress(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		members := membersAt(1, 2)
+		members := listOf(2)
 		list := &lossyLog{all: slices.Clone(members.all())}
 		e := &memberEditor{
 			log: slog.New(slog.DiscardHandler), timeouts: &Timeouts{Agree: time.Minute},

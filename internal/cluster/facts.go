@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/cluster/replica"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
 // A fact is the state of one subject, such as the quorum or another node. Its text is logged when
@@ -27,6 +26,9 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 	state, cause := p.State()
 	if state == Removed {
 		return map[string]fact{"quorum": {string(state), slog.LevelWarn, cause.Error()}}
+	}
+	if err := p.upgradeError(); err != nil && state == Joining {
+		return map[string]fact{"upgrade": {"waiting", slog.LevelWarn, err.Error()}}
 	}
 	// Health has a result in any cluster, and only a cluster has facts. h.Replicas is how many
 	// replicas a shard should have, and h.Tolerates how many more nodes may fail.
@@ -88,11 +90,6 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 	if own != 0 && own < inForce {
 		facts["option"] = fact{fmt.Sprint(own, inForce), slog.LevelWarn, fmt.Sprintf(
 			"cluster_replicas is %d here, but another node's %d applies", own, inForce)}
-	}
-	zone, _ := p.own.zone.Load().(string)
-	if zone != "" && !p.members.supports(clusterlevel.Zones) {
-		facts["zone"] = fact{zone, slog.LevelWarn, "cluster_zone has no effect until all nodes " +
-			"are upgraded"}
 	}
 	return facts
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cluster/routing"
 	"github.com/uniomq/unio/internal/lib/format"
@@ -49,6 +50,7 @@ func TestTheCheckOfANodeFindsALaterIdentity(t *testing.T) {
 func TestRequestsKeepTheirLevel(t *testing.T) {
 	golden.Level(t, "requests", slices.Concat(
 		golden.Shape("request", reflect.TypeFor[request]()),
+		golden.Shape("request.client", reflect.TypeFor[broker.Forwarded]()), // It begins a stream.
 		golden.Shape("joined", reflect.TypeFor[joinAnswer]()),
 		golden.Shape("recovery", reflect.TypeFor[recoveryAnswer]()),
 		golden.Shape("about", reflect.TypeFor[About]())))

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
 // Only the node that has a mailbox sees that it is full. It notifies the others, again and again as
@@ -171,8 +170,7 @@ func (f *fullMailboxes) notifyLoop(ctx context.Context) {
 	for last := (time.Time{}); ctx.Err() == nil; {
 		ids := f.fullHere()
 		due := !slices.Equal(ids, notified) || time.Since(last) >= fullRepeat
-		// Members of an earlier release do not know the notification.
-		if len(ids) > 0 && due && f.members.supports(clusterlevel.FullMailboxes) {
+		if len(ids) > 0 && due {
 			notified, last = ids, time.Now()
 			f.notifyOthers(ctx, ids)
 		}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
 // mailboxNode is a fullMailboxes whose notifications go straight to another one.
@@ -19,13 +18,13 @@ type mailboxNode struct {
 	refused atomic.Int64 // how many mailboxes the broker would refuse
 }
 
-func startMailboxNode(t *testing.T, level int) *mailboxNode {
+func startMailboxNode(t *testing.T) *mailboxNode {
 	n := new(mailboxNode)
 	deliver := func(_ context.Context, _ uint64, r request) (net.Conn, error) {
 		n.other.receiveFull(r.Full)
 		return nil, net.ErrClosed
 	}
-	n.fullMailboxes = newFullMailboxes(membersAt(level, 2), deliver,
+	n.fullMailboxes = newFullMailboxes(listOf(2), deliver,
 		func(all []broker.MailboxOptions) { n.refused.Store(int64(len(all))) },
 		func(id string, _ []string) bool { return id == "open" })
 	go n.notifyLoop(t.Context())
@@ -40,34 +39,31 @@ func pass(d time.Duration) {
 
 func TestAMailboxIsRefusedElsewhereOnlyWhileItIsFull(t *testing.T) {
 	t.Parallel()
-	const level = clusterlevel.FullMailboxes
-	for level, want := range map[int]int64{level - 1: 0, level: 1} {
-		synctest.Test(t, func(t *testing.T) {
-			owner, other := startMailboxNode(t, level), startMailboxNode(t, level)
-			owner.other = other
-			var isFull atomic.Bool
-			mailbox := broker.MailboxOptions{ID: "m", Refuse: true}
-			owner.ShareFull(mailbox, isFull.Load)
-			other.ShareFull(mailbox, func() bool { return false })
-			isFull.Store(true)
-			owner.Filled()
-			pass(3 * fullTimeout)
-			if got := other.refused.Load(); got != want {
-				t.Errorf("level %d: %d mailboxes are refused, want %d", level, got, want)
-			}
-			isFull.Store(false)
-			pass(fullTimeout + fullRepeat)
-			if other.refused.Load() != 0 || other.FullElsewhere("m") {
-				t.Errorf("level %d: the report has not expired", level)
-			}
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		owner, other := startMailboxNode(t), startMailboxNode(t)
+		owner.other = other
+		var isFull atomic.Bool
+		mailbox := broker.MailboxOptions{ID: "m", Refuse: true}
+		owner.ShareFull(mailbox, isFull.Load)
+		other.ShareFull(mailbox, func() bool { return false })
+		isFull.Store(true)
+		owner.Filled()
+		pass(3 * fullTimeout)
+		if got := other.refused.Load(); got != 1 {
+			t.Errorf("%d mailboxes are refused, want 1", got)
+		}
+		isFull.Store(false)
+		pass(fullTimeout + fullRepeat)
+		if other.refused.Load() != 0 || other.FullElsewhere("m") {
+			t.Error("the report has not expired")
+		}
+	})
 }
 
 func TestAnUnopenedMailboxIsRefusedUntilItsContextEnds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n := startMailboxNode(t, 1)
+		n := startMailboxNode(t)
 		ctx, cancel := context.WithCancel(t.Context())
 		n.RefuseUntil(ctx, broker.MailboxOptions{ID: "open"})
 		n.RefuseUntil(ctx, broker.MailboxOptions{ID: "unopened"})

@@ -18,8 +18,8 @@ type greeter struct {
 	failed   func(error) // It stops the server.
 
 	copyCheck copyCheck
-	// estranged has as its keys the IDs of the lost members that are in another cluster now.
-	estranged sync.Map
+	// refusals has the error of the last invitation, by the ID of a lost member.
+	refusals sync.Map
 	// diverged has as its keys the IDs of the members that have stopped because their logs have
 	// diverged from those of the others.
 	diverged sync.Map
@@ -28,11 +28,15 @@ type greeter struct {
 // markDiverged records that a member has stopped because its logs have diverged.
 func (g *greeter) markDiverged(id uint64) { g.diverged.Store(id, nil) }
 
-// isEstranged reports whether the last invitation has found a member in another cluster.
-func (g *greeter) isEstranged(id uint64) bool {
-	_, is := g.estranged.Load(id)
-	return is
+// hasRefused reports whether the last invitation of a member has failed with an error.
+func (g *greeter) hasRefused(id uint64, target error) bool {
+	found, _ := g.refusals.Load(id)
+	err, _ := found.(error)
+	return errors.Is(err, target)
 }
+
+// isEstranged reports whether the last invitation has found a member in another cluster.
+func (g *greeter) isEstranged(id uint64) bool { return g.hasRefused(id, mesh.ErrOther) }
 
 // invite notifies whoever is at the address of a lost member that the cluster exists, so that a new
 // node there joins it. The answer also shows if that member is in another cluster now, or takes
@@ -48,13 +52,8 @@ func (g *greeter) invite(ctx context.Context, m *replica.Member) {
 	if g.copyCheck.isCertain(m.ID, err, g.timeouts.Silence) {
 		g.failed(errCopy)
 	}
-	// ErrOther means that another cluster with the same name is at the address. The mark only
-	// changes how the status and the log describe the lost member.
-	if errors.Is(err, mesh.ErrOther) {
-		g.estranged.Store(m.ID, nil)
-	} else {
-		g.estranged.Delete(m.ID)
-	}
+	// The error only changes how the status and the log describe the lost member.
+	g.refusals.Store(m.ID, err)
 }
 
 // describeLoss returns why a member has no link, as the rest of a sentence that begins with its
@@ -62,6 +61,9 @@ func (g *greeter) invite(ctx context.Context, m *replica.Member) {
 func (g *greeter) describeLoss(id uint64, isAvoided bool) string {
 	if g.isEstranged(id) {
 		return "is lost, and " + mesh.ErrOther.Error()
+	}
+	if g.hasRefused(id, mesh.ErrEarlier) {
+		return runsEarlier
 	}
 	if _, is := g.diverged.Load(id); is {
 		return hasDiverged
@@ -75,5 +77,7 @@ func (g *greeter) describeLoss(id uint64, isAvoided bool) string {
 const hasDiverged = "has stopped, because it has acknowledged writes that the other nodes have " +
 	"lost. One of them has started from an old copy of its disk. The log of the stopped node " +
 	"says what to do"
+
+const runsEarlier = "runs an earlier release"
 
 const isLost = "is lost"

@@ -29,8 +29,9 @@ type Health struct {
 	BrokenLinks     int `json:"broken_links" doc:"this node's links that a third node relays"`
 	Level           int `json:"level,omitempty" doc:"the cluster level in force. It rises when the last node is upgraded, and never falls"`
 
-	blocked bool // shards without a quorum hold up all messages at QoS 1 and 2
-	linked  bool // no data node is lost
+	blocked bool  // shards without a quorum hold up all messages at QoS 1 and 2
+	linked  bool  // no data node is lost
+	upgrade error // why the node waits for an upgrade of the others, or nil
 }
 
 // Health returns this node's view of the cluster, without network requests. ok is false without a
@@ -50,6 +51,7 @@ func (p *Part) Health() (h Health, ok bool) {
 		BrokenLinks:     len(p.relayed()),
 		blocked:         groups.Leaderless > 0 && p.router.Blocking() > 0,
 		linked:          len(p.unlinkedAddresses()) == 0, Level: p.Level(),
+		upgrade: p.upgradeError(),
 	}, true
 }
 
@@ -152,7 +154,9 @@ func (h *Health) Problems(all []Node) (found []string) {
 	// A node is Stalled while its disk is full or does not respond.
 	stalled := slices.ContainsFunc(all,
 		func(m Node) bool { return m.Here && m.About != nil && m.State == Stalled })
-	if stalled && othersServe {
+	if h.upgrade != nil {
+		found = append(found, h.upgrade.Error())
+	} else if stalled && othersServe {
 		found = append(found, "this node cannot write, and others serve its sessions. Check its "+
 			"disk, and ask one of those for the status")
 	} else if !h.Quorum && othersServe {

@@ -11,12 +11,11 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/cluster/replica"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/files"
 )
 
 // ShareKeys calls TakeKeys on all other nodes, and returns their answers; nil for one that gives
-// none. The keys of flow_key_file go this way, so that they are in no log. It needs level 2.
+// none. The keys of flow_key_file go this way, so that they are in no log.
 func (p *Part) ShareKeys(ctx context.Context, keys []string) [][]string {
 	return p.keys.share(ctx, keys)
 }
@@ -89,10 +88,6 @@ func (k *keyExchange) keepEqual(ctx context.Context) {
 // sync exchanges keys with each linked member whose link is new, or that has not been offered
 // the keys that this node has now. It updates offered. The next call retries what has failed.
 func (k *keyExchange) sync(ctx context.Context, offered offeredKeys) {
-	// Reports is cluster level 2. Members of level 1 do not know the request.
-	if !k.members.supports(clusterlevel.Reports) {
-		return
-	}
 	// A member without a link is forgotten, so that it is due again when it returns.
 	maps.DeleteFunc(offered, func(id uint64, _ []string) bool { return !k.isLinked(id) })
 	keys := k.stored()

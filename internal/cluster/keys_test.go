@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/uniomq/unio/store/wire"
 )
 
 // keyFile is the flow_key_file of a node.
@@ -23,7 +22,7 @@ func TestKeysAreExchangedAgainOnlyAfterAChangeOrANewLink(t *testing.T) {
 	ours, theirs := &keyFile{[]string{"a"}}, &keyFile{[]string{"b"}}
 	exchanges, isLinked := 0, true
 	k := &keyExchange{
-		timeouts: &Timeouts{Request: time.Minute}, members: membersAt(wire.Newest(), 2),
+		timeouts: &Timeouts{Request: time.Minute}, members: listOf(2),
 		isLinked: func(uint64) bool { return isLinked }, take: ours.take,
 		requests: func(context.Context, uint64, request) (net.Conn, error) {
 			exchanges++

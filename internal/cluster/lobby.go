@@ -71,7 +71,7 @@ func (l *lobby) Serve(encoded json.RawMessage, conn net.Conn) {
 	}
 }
 
-// Up implements mesh.Handler. Only members make links, also those of level 1, which invite nobody.
+// Up implements mesh.Handler. Only members make links.
 func (l *lobby) Up(uint64) { l.contacted.Store(true) }
 
 // Down implements mesh.Handler.

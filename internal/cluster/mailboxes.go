@@ -17,8 +17,7 @@ import (
 
 // A message goes to the shards whose filters its first node knows at that moment. So a mailbox that
 // leaves its filters to another one must keep them until all nodes know the successor, and until it
-// has what they have routed before. Subscribes and AwaitArrivals establish these two things. They
-// need level 6.
+// has what they have routed before. Subscribes and AwaitArrivals establish these two things.
 
 // Each shard has an outbox in the store. It keeps messages that the shard's sessions have caused,
 // such as those at QoS 2, until the router of its owner has delivered them to the other shards.

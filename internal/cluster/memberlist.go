@@ -71,20 +71,6 @@ func (l *memberList) nameOf(id uint64) string {
 	return displayName(&all[i], all)
 }
 
-// level returns the cluster level, which is the lowest one of any member. It is 0 until the members
-// are known.
-func (l *memberList) level() (level int) {
-	for i, m := range l.all() {
-		if i == 0 || m.Level < level {
-			level = m.Level
-		}
-	}
-	return level
-}
-
-// supports reports whether all members have a level, which is a constant of clusterlevel.
-func (l *memberList) supports(level int) bool { return l.level() >= level }
-
 // markRemoved records that another node has confirmed the removal of this one. Call it only once.
 func (l *memberList) markRemoved() { close(l.removed) }
 
@@ -100,11 +86,8 @@ func (l *memberList) isRemoved(all []replica.Member) bool {
 }
 
 // voters returns the members that count for a majority: those that store data, and are not leaving.
-func voters(all []replica.Member, level int) []replica.Member {
-	return slices.DeleteFunc(slices.Clone(all), func(m replica.Member) bool {
-		// At early cluster levels a leaving node still counts.
-		return m.Front || m.Leaving && !leaversVote(level)
-	})
+func voters(all []replica.Member) []replica.Member {
+	return slices.DeleteFunc(slices.Clone(all), func(m replica.Member) bool { return !m.Hosts() })
 }
 
 func hasMember(all []replica.Member, id uint64) bool {

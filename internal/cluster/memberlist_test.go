@@ -5,18 +5,16 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/cluster/replica"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
-// membersAt returns the list of the first one of some nodes, which all have a level. Their IDs
-// begin with 1.
-func membersAt(level, nodes int) *memberList {
+// listOf returns the list of the first one of some nodes. Their IDs begin with 1.
+func listOf(nodes int) *memberList {
 	l := newMemberList()
 	l.self = 1
 	all := make([]replica.Member, nodes)
 	for i := range all {
 		name := string(rune('a' + i))
-		all[i] = replica.Member{ID: uint64(i + 1), Name: name, Address: name + ":1", Level: level}
+		all[i] = replica.Member{ID: uint64(i + 1), Name: name, Address: name + ":1", Level: 1}
 	}
 	l.replace(all)
 	return l
@@ -24,13 +22,13 @@ func membersAt(level, nodes int) *memberList {
 
 func TestTheLevelIsThatOfTheOldestMember(t *testing.T) {
 	t.Parallel()
-	l := newMemberList()
-	if l.supports(1) {
-		t.Error("a level is supported before the members are known")
+	p := &Part{members: newMemberList()}
+	if p.Level() != 0 || p.isBelowOldestLevel() {
+		t.Errorf("the level is %d before the members are known", p.Level())
 	}
-	l.replace([]replica.Member{{ID: 1, Level: 5}, {ID: 2, Level: 3}, {ID: 3, Level: 7}})
-	if !l.supports(3) || l.supports(4) {
-		t.Errorf("the level is %d, want 3", l.level())
+	p.members.replace([]replica.Member{{ID: 1, Level: 5}, {ID: 2, Level: 3}, {ID: 3, Level: 7}})
+	if p.Level() != 3 || !p.isBelowOldestLevel() {
+		t.Errorf("the level is %d, want 3", p.Level())
 	}
 }
 
@@ -53,7 +51,7 @@ func TestOnlyANewMemberCountsAsGrowth(t *testing.T) {
 
 func TestAConfirmedRemovalOverridesTheList(t *testing.T) {
 	t.Parallel()
-	l := membersAt(1, 2)
+	l := listOf(2)
 	if l.isRemoved(nil) || l.isRemoved(l.all()) || !l.isRemoved(l.others()) {
 		t.Error("only a list with members that lacks the node shows its removal")
 	}
@@ -66,10 +64,7 @@ func TestAConfirmedRemovalOverridesTheList(t *testing.T) {
 func TestADrainedNodeDoesNotCountForTheMajority(t *testing.T) {
 	t.Parallel()
 	all := []replica.Member{{ID: 1}, {ID: 2, Leaving: true}, {ID: 3, Front: true}}
-	if got := voters(all, clusterlevel.LeaversAbstain); !slices.Equal(got, all[:1]) {
+	if got := voters(all); !slices.Equal(got, all[:1]) {
 		t.Errorf("the voters are %+v", got)
-	}
-	if got := voters(all, clusterlevel.LeaversAbstain-1); !slices.Equal(got, all[:2]) {
-		t.Errorf("beside older nodes the voters are %+v", got)
 	}
 }

@@ -13,7 +13,7 @@ func (p *Part) Members() []replica.Member { return p.members.all() }
 
 // Level returns the level of the format that all nodes know: see wire.Newest. It is 0 without a
 // cluster, and before the members are known.
-func (p *Part) Level() int { return p.members.level() }
+func (p *Part) Level() int { return replica.Level(p.Members()) }
 
 // KnowsMembers reports whether this node is in a cluster, and has got the list of its members.
 func (p *Part) KnowsMembers() bool { return len(p.Members()) > 0 }
@@ -27,9 +27,8 @@ func (p *Part) keepOwnMemberCurrent() {
 		all := p.replica.Members()
 		i := slices.IndexFunc(all, func(m replica.Member) bool { return m.ID == p.identity.NodeID })
 		if i >= 0 { // Otherwise the node has not got the members yet.
-			// updated keeps what the cluster decides, such as Leaving, and omits options that the
-			// cluster level does not allow yet.
-			current := p.own.updated(all[i], p.Level())
+			// updated keeps what the cluster decides, such as Leaving.
+			current := p.own.updated(all[i], p.isBelowOldestLevel())
 			if current != all[i] {
 				_ = p.replica.Set(current) // The next round tries again.
 			}
@@ -42,8 +41,7 @@ func (p *Part) keepOwnMemberCurrent() {
 	}
 }
 
-// membersChanged passes a new list of members from Raft on to the mesh, the router and the drainer,
-// with the cluster level that follows from it.
+// membersChanged passes a new list of members from Raft on to the mesh, the router and the drainer.
 func (p *Part) membersChanged(all []replica.Member) {
 	// The logs of a node that has just joined do not have the list yet. Its identity has the one
 	// that it got when it was let in.
@@ -60,13 +58,11 @@ func (p *Part) membersChanged(all []replica.Member) {
 		// SetPeers dials it.
 		p.router.MemberAdded()
 	}
-	p.mesh.SetLevel(p.Level())
 	p.mesh.SetPeers(peers)
-	p.router.SetLevel(p.Level())
-	// The router has a quorum while it is linked with most voters, the members that store data.
-	// The level decides whether one that is being drained still votes. The router names a node by
-	// its run number, which is new at each start, and which the callback translates into an ID.
-	voting := voters(all, p.Level())
+	// The router has a quorum while it is linked with most voters, the members that store data and
+	// are not being drained. It names a node by its run number, which is new at each start, and
+	// which the callback translates into an ID.
+	voting := voters(all)
 	p.router.SetVoters(len(voting), func(run uint64) bool {
 		id := p.identity.NodeID
 		if run != p.router.Node() {

@@ -25,7 +25,7 @@ type Node struct {
 
 // About is the status that a node reports about itself.
 type About struct {
-	Self uint64 `json:"self,omitempty"` // its ID; 0: a node of level 1
+	Self uint64 `json:"self,omitempty"` // its ID
 	New  bool   `json:"new,omitempty"`  // it is in no cluster yet
 
 	Leads   int `json:"leads"`  // groups of shards whose sessions it has
@@ -39,11 +39,10 @@ type About struct {
 	Relayed []uint64 `json:"relayed,omitempty"`
 	// Unreachable are the linked nodes that it does not find at their addresses.
 	Unreachable []uint64 `json:"unreachable,omitempty"`
-	// State is empty for a node before level 5.
-	State State `json:"state,omitempty"`
+	State       State    `json:"state,omitempty"`
 	// CriticalZones are the zones that a group which the node leads cannot do without.
 	CriticalZones []string `json:"critical_zones,omitempty"`
-	// Linked are the members to which it has a link. It is empty for a node before level 6.
+	// Linked are the members to which it has a link.
 	Linked []uint64 `json:"linked,omitempty"`
 	// Slow has its round trips that are too long, by the ID of the other node.
 	Slow map[uint64]time.Duration `json:"slow,omitempty"`
@@ -161,14 +160,12 @@ func (p *Part) statusOf(ctx context.Context, id uint64) *About {
 		return p.ownStatus()
 	}
 	a := new(About)
-	if p.requests.query(ctx, id, request{About: true}, a) != nil || !a.isFrom(id) {
+	// Another node may have the member's address now.
+	if p.requests.query(ctx, id, request{About: true}, a) != nil || a.Self != id {
 		return nil
 	}
 	return a
 }
-
-// isFrom reports whether a member has answered, and not another node that has its address now.
-func (a *About) isFrom(id uint64) bool { return a.Self == id || a.Self == 0 }
 
 // ownStatus returns what this node reports about itself to operators and to other nodes.
 func (p *Part) ownStatus() *About {

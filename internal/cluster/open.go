@@ -87,7 +87,7 @@ func (p *Part) open() error {
 // any time. k is nil if there is no secret, and so no TLS.
 func (p *Part) openComponents(l net.Listener, k *credentials) error {
 	o := mesh.Options{Cluster: p.cfg.Cluster.Name, Listener: l, Handler: p, Log: p.log}
-	o.Silence, o.Network = p.Timeouts.Silence, p.Network
+	o.Silence, o.Network, o.ShunsEarlier = p.Timeouts.Silence, p.Network, p.isBelowOldestLevel
 	if k != nil {
 		o.TLS = k.TLS
 	}
@@ -133,7 +133,10 @@ func (p *Part) openComponents(l net.Listener, k *credentials) error {
 	if err := os.MkdirAll(ro.Dir, 0o700); err != nil {
 		return err
 	}
-	ownerless := ownerlessFile{path: ownerlessPath(p.cfg), log: p.log, isStalled: p.isStalled}
+	ownerless := ownerlessFile{
+		path: ownerlessPath(p.cfg), log: p.log,
+		mustNotWrite: func() bool { return p.isStalled() || p.isBelowOldestLevel() },
+	}
 	p.heldWills = heldWillsFile{cfg: p.cfg, log: p.log}
 	// The router continues with what the last run has left: the filters of the shards that had no
 	// owner, and the wills that were not published.

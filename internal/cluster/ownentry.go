@@ -29,11 +29,14 @@ func (o *ownEntry) member(id uint64) replica.Member {
 	}
 }
 
-// updated returns what should replace the listed entry of this node at a cluster level. It keeps
-// the fields that the cluster decides, such as whether the node is being drained.
-func (o *ownEntry) updated(listed replica.Member, level int) replica.Member {
+// updated returns what should replace the listed entry of this node. It keeps the fields that the
+// cluster decides, such as whether the node is being drained. With keepsPlacement it also keeps
+// those that decide where the replicas are.
+func (o *ownEntry) updated(listed replica.Member, keepsPlacement bool) replica.Member {
 	m := o.member(listed.ID)
 	m.Leaving, m.Over, m.Grows = listed.Leaving, listed.Over, listed.Grows
-	m.Replicas, m.Zone = replicasAtLevel(m.Replicas, level), zoneAtLevel(m.Zone, level)
+	if keepsPlacement {
+		m.Replicas, m.Zone = listed.Replicas, listed.Zone
+	}
 	return m
 }

@@ -35,9 +35,11 @@ func ownerlessPath(cfg *config.Config) string {
 
 // ownerlessFile keeps the last filters of the shards without an owner across restarts.
 type ownerlessFile struct {
-	path      string
-	log       *slog.Logger
-	isStalled func() bool // It reports whether the disk is full or does not respond.
+	path string
+	log  *slog.Logger
+	// mustNotWrite reports whether no records may be written. The subscriptions of all nodes would
+	// wait for a stalled disk, and a node that may still go back must not change their form.
+	mustNotWrite func() bool
 }
 
 // read returns the records of the last run. It removes a damaged file, because a node is safe
@@ -58,10 +60,9 @@ func (f ownerlessFile) read() (routing.Records, error) {
 	return nil, files.Remove(f.path)
 }
 
-// write stores the records, or removes the file if it cannot. A stalled node does not try to write,
-// because the subscriptions of all nodes would wait for its disk.
+// write stores the records, or removes the file if it cannot.
 func (f ownerlessFile) write(all routing.Records) error {
-	if f.isStalled() {
+	if f.mustNotWrite() {
 		all = nil
 	}
 	return replaceOwnerless(f.path, all)

@@ -8,7 +8,7 @@
 // node's entry in the replicated list of the cluster. A front node stores no data. The shards are
 // replicated in groups, and the leader of a group owns the sessions of its shards.
 //
-// What nodes do only beside members of earlier releases is in older.go.
+// A node serves nothing while its cluster has the level of a release before 0.6.0: see upgrade.go.
 package cluster
 
 import (
@@ -87,6 +87,7 @@ type Part struct {
 	enforcer *stateEnforcer
 
 	joinWaitReason atomic.Pointer[string] // It is nil unless the node waits to join a cluster.
+	isUpgrading    atomic.Bool            // Start waits in awaitUpgrade.
 	started        atomic.Bool
 	stopping       atomic.Bool // Close has begun to hand over the shards.
 

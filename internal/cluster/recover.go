@@ -84,10 +84,9 @@ func Survey(ctx context.Context, cfg *config.Config) (*Remains, error) {
 	}
 	r.Answering = runningMembers(ctx, o, id, r.Members)
 	r.others = survivors{o, id.NodeID, make(map[uint64]string)}
-	// The running members are sources of copies, unless any member's release is too old for that.
-	canCopy := allReportPositions(r.Members)
+	// The running members are sources of copies.
 	for _, m := range r.Members {
-		if canCopy && slices.Contains(r.Answering, m.ID) {
+		if slices.Contains(r.Answering, m.ID) {
 			r.others.address[m.ID] = m.Address
 		}
 	}
@@ -146,7 +145,9 @@ func runningMembers(
 func isRunning(ctx context.Context, o mesh.Options, m replica.Member) bool {
 	var a About
 	err := queryAddress(ctx, &o, outsiderID, m.Address, request{About: true}, &a)
-	return err == nil && a.isFrom(m.ID)
+	// One that does not say who it is may be the member, and a recovery beside it would split the
+	// cluster.
+	return err == nil && (a.Self == m.ID || a.Self == 0)
 }
 
 // Name returns the name of a member, as in Part.Nodes.

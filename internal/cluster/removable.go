@@ -31,7 +31,7 @@ func (p *Part) awaitRemovable(ctx context.Context, m *replica.Member) error {
 	// A link to a stopped node ends after Silence, and half as much again is a margin.
 	deadline := time.Now().Add(p.Timeouts.Silence * 3 / 2)
 	for {
-		err := checkRemovable(m, p.Nodes(ctx), p.Level())
+		err := checkRemovable(m, p.Nodes(ctx))
 		if !errors.Is(err, errStillLinked) || time.Now().After(deadline) ||
 			!clock.Sleep(ctx, stateInterval) {
 			return err
@@ -42,7 +42,7 @@ func (p *Part) awaitRemovable(ctx context.Context, m *replica.Member) error {
 // checkRemovable returns nil if a member may be removed, given the status of all nodes. One that
 // has answered must be stalled, or drained completely. One that has not must be lost for all: most
 // voters have answered, and none of the nodes has a link to it.
-func checkRemovable(m *replica.Member, all []Node, level int) error {
+func checkRemovable(m *replica.Member, all []Node) error {
 	var witnesses, members []replica.Member
 	isLinked := false
 	for _, other := range all {
@@ -64,9 +64,8 @@ func checkRemovable(m *replica.Member, all []Node, level int) error {
 	if isLinked {
 		return errStillLinked
 	}
-	// Voters are the members that count for a majority. Whether a leaving one does depends on the
-	// cluster level.
-	if 2*len(voters(witnesses, level)) <= len(voters(members, level)) {
+	// Voters are the members that count for a majority.
+	if 2*len(voters(witnesses)) <= len(voters(members)) {
 		return files.ErrTooFew
 	}
 	return nil

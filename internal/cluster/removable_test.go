@@ -6,7 +6,6 @@ import (
 
 	"github.com/uniomq/unio/internal/cluster/replica"
 	"github.com/uniomq/unio/internal/lib/files"
-	"github.com/uniomq/unio/store/wire"
 )
 
 // threeNodes returns a result of Nodes. The nodes are called a, b and c, and have the IDs
@@ -33,7 +32,7 @@ func TestOnlyANodeThatNobodyHearsIsLost(t *testing.T) {
 		"asked in isolation": {[3]*About{{}, nil, nil}, files.ErrTooFew},
 	} {
 		all := threeNodes(c.answers)
-		if err := checkRemovable(&all[2].Member, all, wire.Newest()); !errors.Is(err, c.want) {
+		if err := checkRemovable(&all[2].Member, all); !errors.Is(err, c.want) {
 			t.Errorf("%s: got %v, want %v", name, err, c.want)
 		}
 	}

@@ -39,5 +39,5 @@ func (p *Part) confirmsRemoval(m replica.Member) (removed bool) {
 	ctx, cancel := context.WithTimeout(p.stop, p.Timeouts.Request)
 	defer cancel()
 	err := p.requests.query(ctx, m.ID, request{Removed: p.identity.NodeID}, &removed)
-	return err == nil && removed // Release 0.2.0 does not answer.
+	return err == nil && removed
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/cluster/mesh"
 	"github.com/uniomq/unio/internal/cluster/replica"
 )
@@ -14,11 +13,10 @@ import (
 // request is the purpose of a connection that one node opens to another. An empty one only tests
 // that the node is there.
 type request struct {
-	Join   *replica.Member   `json:"join,omitempty"`   // admits this new node
-	Shard  *byte             `json:"shard,omitempty"`  // gets a copy of this shard
-	Latest bool              `json:"latest,omitempty"` // with Shard: the copy must be current
-	Client *broker.Forwarded `json:"client,omitempty"` // serves this client, without a trunk
-	About  bool              `json:"about,omitempty"`  // gets the node's About
+	Join   *replica.Member `json:"join,omitempty"`   // admits this new node
+	Shard  *byte           `json:"shard,omitempty"`  // gets a copy of this shard
+	Latest bool            `json:"latest,omitempty"` // with Shard: the copy must be current
+	About  bool            `json:"about,omitempty"`  // gets the node's About
 	// Program asks whether a program of the node, such as a bridge, has opened this client id.
 	Program *string `json:"program,omitempty"`
 	// Subscriber asks whether a session has some filters, and whether all nodes know that. Arrivals
@@ -108,8 +106,6 @@ func (p *Part) Serve(encoded json.RawMessage, conn net.Conn) {
 		p.replica.Balance()
 	case r.Clients:
 		p.trunks.serve(conn)
-	case r.Client != nil:
-		serveWithoutTrunk(p.broker, r.Client, conn)
 	case r.Shard != nil:
 		if err := p.replica.Export(conn, *r.Shard, r.Latest); err != nil {
 			p.log.Warn(fmt.Sprintf("cluster: shard %d for another node: %v", *r.Shard, err))

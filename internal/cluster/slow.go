@@ -117,9 +117,8 @@ func (s *slowNodes) check(now time.Time) {
 // It is also false for a node that was removed, which ends the wait for its recovery.
 func (s *slowNodes) canDoWithout(id uint64) bool {
 	all, trips, unfit := s.members.all(), s.roundTrips(), 0
-	// Voters are the members that store data, and count for a majority. The level decides whether
-	// one that is being drained still does.
-	for _, m := range voters(all, s.members.level()) {
+	// Voters are the members that store data, and count for a majority.
+	for _, m := range voters(all) {
 		// To count as fast, a node must be well below the timeout at which it is too slow.
 		isFast := trips[m.ID].HasAnswer && trips[m.ID].Least <= s.timeouts.Silence/2
 		if m.ID != s.members.self && (m.ID == id || !isFast) {

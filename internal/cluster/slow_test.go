@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/cluster/routing"
-	"github.com/uniomq/unio/store/wire"
 )
 
 func TestTheStatusNamesWhatIsSlowOrHasAWrongClock(t *testing.T) {
@@ -67,7 +66,7 @@ func TestOnlyANodeThatStaysSlowAloneIsAvoided(t *testing.T) {
 		links := new(fakeLinks)
 		s := &slowNodes{
 			log: slog.New(slog.DiscardHandler), timeouts: &Timeouts{Silence: time.Second},
-			spawn: func(func()) {}, members: membersAt(wire.Newest(), 3), mesh: links,
+			spawn: func(func()) {}, members: listOf(3), mesh: links,
 			roundTrips: func() map[uint64]routing.RoundTrip { return c.trips },
 			periods:    make(map[uint64]slowPeriod),
 		}

@@ -75,6 +75,7 @@ func (p *Part) Start() error {
 		p.enforcer.enforce()
 		p.wg.Go(func() { p.enforcer.watch(p.stop) })
 	}()
+	p.awaitUpgrade()
 	return p.awaitReady()
 }
 
@@ -130,6 +131,9 @@ func (p *Part) StartWait() time.Duration {
 
 // whyNotStarted returns an error that names what a starting node is waiting for.
 func (p *Part) whyNotStarted() error {
+	if err := p.upgradeError(); err != nil {
+		return err
+	}
 	if lost := p.unlinkedAddresses(); len(lost) > 0 {
 		return errors.New("waiting for a quorum, with no link to " + strings.Join(lost, ", "))
 	}

@@ -28,7 +28,7 @@ import (
 // store yet. A frozen node takes no part in Raft, so its copies do not change.
 
 // recoveryRequest is what a node that recovers the cluster wants of another one. Without Tail it
-// gets the positions. It needs level 2.
+// gets the positions.
 type recoveryRequest struct {
 	Freeze bool  `json:"freeze,omitempty"`
 	Tail   *byte `json:"tail,omitempty"` // of this group
@@ -122,7 +122,7 @@ func (s *survivors) chooseBestCopies(ctx context.Context, r *Remains, freeze boo
 	// The best copy has the latest term, and then the longest log. Stuck means that these nodes are
 	// no majority of some group.
 	r.bestCopyAt, r.Stuck = replica.Best(positions, s.self)
-	// Without survivors that report their copies, as at level 1, Stuck would be a guess.
+	// Without survivors that report their copies, Stuck would be a guess.
 	r.Stuck = r.Stuck && len(s.address) > 0
 	r.Taken, r.Lost, r.Partial = 0, 0, 0
 	// The last group has the members and documents, and no shards, so it is not counted. The ID is

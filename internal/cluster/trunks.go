@@ -15,7 +15,6 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/cluster/mux"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -56,10 +55,6 @@ type trunk struct {
 // first client of a trunk has it dialled, and all wait for that.
 func (ts *trunks) forward(ctx context.Context, run uint64, f *broker.Forwarded) (net.Conn, error) {
 	id := ts.nodeOf(run)
-	// While any member's release lacks trunks, each client gets a connection of its own.
-	if !ts.members.supports(clusterlevel.Multiplexing) {
-		return forwardWithoutTrunk(ctx, ts.requests, id, f)
-	}
 	key := trunkKey{run, ts.relayOf(id)}
 	found, known := ts.dialled.LoadOrStore(key, &trunk{ready: make(chan struct{})})
 	t := found.(*trunk)
@@ -81,30 +76,12 @@ func (ts *trunks) forward(ctx context.Context, run uint64, f *broker.Forwarded) 
 		ts.dialled.CompareAndDelete(key, t) // The next client dials a new trunk.
 		return nil, err
 	}
-	return &proxiedStream{st, ts.members}, nil
-}
-
-// proxiedStream leads from the node that has a client's socket to the owner of its session.
-type proxiedStream struct {
-	*mux.Stream
-	members *memberList
-}
-
-// SendAway closes the stream, and lets the owner know that this node has sent the client away. It
-// does nothing while the owner may be too old to understand that.
-func (s *proxiedStream) SendAway() {
-	if s.members.supports(clusterlevel.OrderlyEnds) {
-		s.Stream.SendAway()
-	}
+	return st, nil
 }
 
 // stopAll ends the proxied connections because this node stops, and lets the owners of their
 // sessions know that.
 func (ts *trunks) stopAll(ctx context.Context) {
-	// An earlier release would not understand the notice. The trunks then just close with ts.stop.
-	if !ts.members.supports(clusterlevel.OrderlyEnds) {
-		return
-	}
 	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
 	var stopping sync.WaitGroup
@@ -183,12 +160,9 @@ func (ts *trunks) explainEnd(entry uint64, err error) error {
 			mqtt.UseAnotherServer)
 	case errors.Is(err, mux.ErrStopped):
 		return fmt.Errorf("%s was shut down: %w", reason.Proxy(name), mqtt.ServerShuttingDown)
-	// From this cluster level on, nodes announce each orderly end by one of the two errors above,
-	// so any other end means that the node is lost.
-	case ts.members.supports(clusterlevel.OrderlyEnds):
-		return reason.ProxyLostError{Node: name}
 	}
-	return err
+	// Nodes announce each orderly end by one of these errors, so the node is lost.
+	return reason.ProxyLostError{Node: name}
 }
 
 // logEnd logs the end of a trunk, unless one of its sides has closed it on purpose.

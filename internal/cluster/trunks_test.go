@@ -11,10 +11,8 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/cluster/mux"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/mqtt"
-	"github.com/uniomq/unio/store/wire"
 )
 
 // loopedTrunks are trunks that serve what they dial themselves.
@@ -27,7 +25,7 @@ type loopedTrunks struct {
 func newLoopedTrunks(t *testing.T) *loopedTrunks {
 	l := &loopedTrunks{accepted: make(chan *mux.Stream, 2)}
 	l.trunks = &trunks{
-		log: slog.New(slog.DiscardHandler), stop: t.Context(), members: membersAt(wire.Newest(), 2),
+		log: slog.New(slog.DiscardHandler), stop: t.Context(), members: listOf(2),
 		ownRun:  func() uint64 { return 10 },
 		nodeOf:  func(run uint64) uint64 { return run / 10 },
 		relayOf: func(uint64) uint64 { return 0 },
@@ -63,15 +61,10 @@ func TestClientsShareATrunkAndTheOwnerLearnsWhyItEnds(t *testing.T) {
 	})
 }
 
-func TestABrokenTrunkPointsToACrashOnlyIfNodesEndTrunksInOrder(t *testing.T) {
+func TestABrokenTrunkPointsToACrash(t *testing.T) {
 	t.Parallel()
-	for level, want := range map[int]error{
-		clusterlevel.OrderlyEnds - 1: mux.ErrBroken,
-		clusterlevel.OrderlyEnds:     reason.ProxyLostError{Node: "b"},
-	} {
-		ts := &trunks{members: membersAt(level, 2)}
-		if got := ts.explainEnd(2, mux.ErrBroken); !errors.Is(got, want) {
-			t.Errorf("level %d: got %v, want %v", level, got, want)
-		}
+	ts := &trunks{members: listOf(2)}
+	if got := ts.explainEnd(2, mux.ErrBroken); !errors.Is(got, reason.ProxyLostError{Node: "b"}) {
+		t.Errorf("got %v", got)
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/cluster/replica"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
 // watchMembers runs until the part stops. In each round it logs what has changed in the cluster,
@@ -41,9 +40,7 @@ func (p *Part) watchMembers() {
 			case p.mesh.Unproven(m.ID):
 				// The empty request makes the mesh find out whether the member is at its address.
 				contact = func(m *replica.Member) { p.requests.notify(p.stop, m.ID, request{}) }
-			// A linked member needs no invitation. Before Reports, which is cluster level 2, nodes
-			// do not know invitations.
-			case p.isLinked(m.ID) || !p.members.supports(clusterlevel.Reports):
+			case p.isLinked(m.ID): // It needs no invitation.
 				continue
 			}
 			if _, busy := contacting.LoadOrStore(m.ID, nil); !busy {

@@ -124,6 +124,7 @@ func TestEntriesAndExportsKeepTheirLevel(t *testing.T) {
 	t.Parallel()
 	m := newReplicated().(replicated)
 	s := m.Open(t)
+	m.log.s.SetLevel(1) // The logs of every level are replayed.
 	startStore(t, s, store.Recovery{Now: expires})
 	defer closed(t, m.log.s)
 	done := make(chan error)

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"slices"
@@ -166,7 +167,6 @@ func (g *group) finish(p *parted) {
 
 // addAttach adds a request for a session to the next proposal of its shard, or makes it fail.
 func (p *proposer) addAttach(g *group, a *attach) {
-	a.KnowsUser = a.KnowsUser && p.level.Load() >= clusterlevel.StoredUsernames
 	shard := store.ShardOf(store.Key(a.ClientID, a.MountPoint))
 	own := p.owned[shard]
 	switch {
@@ -219,7 +219,7 @@ func (p *proposer) proposeShard(shard byte) {
 	next := proposal{number: own.last, units: own.units[:n:n]}
 	own.last++
 	own.units, own.held = append([]unit(nil), own.units[n:]...), 0
-	b := append((*p.scratch)[:0], byte(max(1, p.level.Load())))
+	b := append((*p.scratch)[:0], byte(cmp.Or(p.level.Load(), clusterlevel.Oldest)))
 	b = binary.AppendUvarint(binary.AppendUvarint(b, own.epoch), next.number)
 	for i := range next.units {
 		if u := &next.units[i]; u.attach != nil {

@@ -88,7 +88,7 @@ func (s *Store) Applied(shard byte) uint64 { return s.applied[shard].Load() }
 func (s *Store) Epoch(shard byte) uint64 { return s.epochs[shard] }
 
 // SetLevel says at which level of the format the store writes entries: see wire.Newest. Before that
-// it is the first one.
+// it is the oldest one at which a cluster serves.
 func (s *Store) SetLevel(level int) { s.proposer.level.Store(int32(level)) }
 
 // Settle waits until everything that Apply has got before is in the database, and everything that

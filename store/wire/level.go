@@ -12,10 +12,10 @@ import (
 //
 // Whatever an earlier program would not understand, or would do in another way, begins with a new
 // level: a command, new fields of a command or of a member, a frame. Package
-// internal/lib/clusterlevel lists what each level has brought.
+// internal/lib/clusterlevel names what the levels have brought.
 //
 // A test builds a program that knows one more, by the linker's flag -X.
-var newest = "7"
+var newest = "8"
 
 // Newest returns the highest level that this program knows.
 func Newest() int {

@@ -40,7 +40,7 @@ type Node struct {
 	Level    int    `json:"level,omitempty" doc:"the highest cluster level that its version supports; the cluster uses the lowest"`
 	Moving   int    `json:"moving" doc:"percentage of the persistent sessions that it serves and that are moving to other nodes, or whose data is"`
 
-	ClusterState string `json:"cluster_state,omitempty" enum:"joining,copying,serving,without_quorum,stalled,draining,removed" doc:"only a node that is serving is ready; missing for a lost node, before cluster level 5 and without a cluster"`
+	ClusterState string `json:"cluster_state,omitempty" enum:"joining,copying,serving,without_quorum,stalled,draining,removed" doc:"only a node that is serving is ready; missing for a lost node, and without a cluster"`
 	Zone         string `json:"zone,omitempty" doc:"its cluster_zone"`
 
 	DrainRisk string         `json:"drain_risk,omitempty" doc:"why draining it would leave too few replicas"`
@@ -127,7 +127,7 @@ func (n nodes) change(name string, fn func(id uint64) error) error {
 	return err
 }
 
-// isDisagreement reports whether the machines of the cluster have not agreed on a change.
+// list returns the nodes of the cluster, or the broker that is alone.
 func (n nodes) list(ctx context.Context) []Node {
 	machines := n.Cluster.Nodes(ctx)
 	if len(machines) == 0 {

@@ -97,7 +97,7 @@ shards lack a quorum or replicas, or if the node that is asked was removed.`,
 			}
 			err = t.showNodes(cmd, all)
 			for i := range all {
-				if h := all[i].Cluster; h != nil { // 0.2.0 does not say it
+				if h := all[i].Cluster; h != nil { // Only the node that has answered has it.
 					t.showHealth(cmd, h)
 					bad = bad || len(h.Problems) > 0
 				}
@@ -127,9 +127,7 @@ func (t *target) showHealth(cmd *cobra.Command, h *api.ClusterHealth) {
 	for _, zone := range h.Zones {
 		fmt.Fprintln(cmd.ErrOrStderr(), printable(zone.Tolerance()))
 	}
-	if h.Level > 0 {
-		fmt.Fprintln(cmd.ErrOrStderr(), h.AboutLevel())
-	}
+	fmt.Fprintln(cmd.ErrOrStderr(), h.AboutLevel())
 }
 
 func (t *target) showNodes(cmd *cobra.Command, all []api.Node) error {

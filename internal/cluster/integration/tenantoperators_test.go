@@ -22,9 +22,7 @@ func TestTheOperatorOfATenantKeepsToItOnAllMachines(t *testing.T) {
 	t.Parallel()
 	a, b, c := three(t, "tenant_from user:@")
 	for _, name := range []string{"acme", "zebra"} {
-		testenv.Eventually(t, func() error { // until the cluster has its level
-			return a.try("POST", "/tenants", map[string]any{"name": name}, nil)
-		})
+		a.do("POST", "/tenants", map[string]any{"name": name}, nil)
 		a.do("PUT", "/tenants/"+name+"/users/ann", map[string]any{"password": "secret"}, nil)
 	}
 	var key struct{ Secret string }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/testkit/golden"
+	"github.com/uniomq/unio/store/wire"
 )
 
 func TestTheMeshKeepsItsLevel(t *testing.T) {
@@ -18,6 +19,9 @@ func TestTheMeshKeepsItsLevel(t *testing.T) {
 	}
 	l := new(link)
 	l.enqueue([]byte("frame"), 0)
+	line := "greeting " + strings.TrimSpace(greeting.String())
+	// Release 0.6.0 ignores the level.
+	asRead := strings.Replace(line, fmt.Sprint(`,"level":`, wire.Newest()), "", 1)
 	golden.Level(t, "mesh", append(golden.Shape("hello", reflect.TypeFor[hello]()),
-		"greeting "+strings.TrimSpace(greeting.String()), fmt.Sprintf("frame %x", l.queue)))
+		asRead, fmt.Sprintf("frame %x", l.queue)))
 }

@@ -10,6 +10,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/uniomq/unio/store/wire"
 )
 
 // hello is the line of JSON that both sides of a connection send first. That of a link, which is a
@@ -29,14 +31,27 @@ type hello struct {
 	To  uint64 `json:"to,omitempty,string"`  // the other side is to relay to this node
 	Via uint64 `json:"via,omitempty,string"` // this node relays the connection
 
-	Address string `json:"address,omitempty"` // of the sender; releases up to 0.3.0 ignore it
-	// For is the node that the caller expects, or zero. Releases up to 0.3.0 ignore it.
+	Address string `json:"address,omitempty"` // of the sender
+	// For is the node that the caller expects, or zero.
 	For uint64 `json:"for,omitempty,string"`
-	// Knock asks the other side to make the links. Releases up to 0.4.0 ignore it.
+	// Knock asks the other side to make the links.
 	Knock bool `json:"knock,omitempty"`
+	// Level is the highest cluster level that the sender knows. Releases up to 0.6.0 do not send it.
+	Level int `json:"level,omitempty"`
 }
 
-const protocol = 1
+// The versions of the protocol differ only in their number. A node that shuns earlier releases
+// greets with the second one, which those refuse before they take the connection for a link.
+const (
+	protocol         = 1
+	shunningProtocol = 2
+)
+
+// ErrEarlier is the error for a connection that Options.ShunsEarlier forbids.
+var ErrEarlier = errors.New("one of the two nodes runs an earlier release, and the cluster's " +
+	"level is too old for an upgrade node by node")
+
+func (m *Mesh) shunsEarlier() bool { return m.opts.ShunsEarlier != nil && m.opts.ShunsEarlier() }
 
 // greetedConn is a connection on which both sides have sent their hello. r may have what came
 // after.
@@ -88,7 +103,10 @@ func (m *Mesh) acceptHello(conn net.Conn) error {
 // this node.
 func (m *Mesh) writeHello(w io.Writer, h hello) error {
 	h.Unio, h.Cluster, h.ID, h.Run = protocol, m.opts.Cluster, m.opts.ID, m.opts.Run
-	h.Number, h.Address = m.opts.Number, m.opts.Address
+	h.Number, h.Address, h.Level = m.opts.Number, m.opts.Address, wire.Newest()
+	if m.shunsEarlier() {
+		h.Unio = shunningProtocol
+	}
 	line, err := json.Marshal(h)
 	if err != nil {
 		return err
@@ -97,8 +115,9 @@ func (m *Mesh) writeHello(w io.Writer, h hello) error {
 	return err
 }
 
-// readHello reads the hello of the other side. It fails if that speaks another protocol, or is in
-// another cluster: one with another name, or with the same name and another number.
+// readHello reads the hello of the other side. It fails if that speaks another protocol, is
+// shunned, or is in another cluster: one with another name, or with the same name and another
+// number.
 func (m *Mesh) readHello(r *bufio.Reader) (h hello, err error) {
 	line, err := r.ReadSlice('\n')
 	if err != nil {
@@ -112,8 +131,10 @@ func (m *Mesh) readHello(r *bufio.Reader) (h hello, err error) {
 	// This comes before a refusal, so that the caller gets ErrOther itself, and not only its text.
 	case hasOtherNumber && h.Cluster == m.opts.Cluster:
 		err = ErrOther
+	case h.Level == 0 && m.shunsEarlier():
+		err = ErrEarlier
 	case h.Error != "": // The caller reports the refusal.
-	case h.Unio != protocol:
+	case h.Unio != protocol && h.Unio != shunningProtocol:
 		err = fmt.Errorf("the peer speaks protocol version %d, expected %d", h.Unio, protocol)
 	case h.Cluster != m.opts.Cluster:
 		err = fmt.Errorf("the peer is in the cluster %q, expected %q", h.Cluster, m.opts.Cluster)

@@ -31,7 +31,6 @@ import (
 
 	"github.com/uniomq/unio/internal/lib/backoff"
 	"github.com/uniomq/unio/internal/lib/clock"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/network"
 )
 
@@ -68,6 +67,9 @@ type Options struct {
 	Handler  Handler
 	Log      *slog.Logger
 	Silence  time.Duration // after which a link without any frame ends; 0: defaultSilence
+	// While ShunsEarlier reports true, no connection is made with releases up to 0.6.0, in either
+	// direction. It must not wait, and it may be nil.
+	ShunsEarlier func() bool
 }
 
 // The times of a connection. A node that is silent for longer than Options.Silence counts as gone.
@@ -97,7 +99,6 @@ type Mesh struct {
 	started chan struct{}
 
 	mu            sync.Mutex // guards the rest
-	level         int        // the cluster level
 	peers         map[uint64]*peer
 	upLocks       map[uint64]*sync.Mutex // by ID; they outlive the peers
 	conns         map[net.Conn]struct{}
@@ -115,15 +116,14 @@ type peer struct {
 	// dialled is set if Open has tried the node's address since its link began, and unreachable if
 	// the last try has not found it there.
 	dialled, unreachable bool
-	avoided              bool // Direct links are refused, because they were too slow.
-	knocking             sync.Once
+	avoided              bool      // Direct links are refused, because they were too slow.
+	dialling             sync.Once // It starts the goroutines that dial, or knock.
 
-	links        [len(kinds)]*link // by kind; nil: there is none
-	dialledKinds int               // how many kinds of connections this node makes to it
-	ctx          context.Context
-	cancel       context.CancelFunc
-	upLock       *sync.Mutex // held from Up to Down, so that they alternate
-	run          uint64      // the run number at the other end of the link; 0: there is no link
+	links  [len(kinds)]*link // by kind; nil: there is none
+	ctx    context.Context
+	cancel context.CancelFunc
+	upLock *sync.Mutex // held from Up to Down, so that they alternate
+	run    uint64      // the run number at the other end of the link; 0: there is no link
 
 	tied   sync.Map // its keys are of the type *tied
 	breaks int      // how often the direct link has ended
@@ -137,14 +137,6 @@ const (
 )
 
 var kinds = [...]string{"nodes", "logs", "beats"}
-
-// linkKinds returns how many kinds of lasting connections the nodes have at a cluster level.
-func linkKinds(level int) int {
-	if level < clusterlevel.Beats {
-		return forBeats // Heartbeats then share the connection of the logs.
-	}
-	return len(kinds)
-}
 
 // New returns a Mesh. Close ends it.
 func New(o Options) *Mesh {
@@ -245,14 +237,15 @@ func (m *Mesh) startDialling(p *peer) {
 	if p.Address == "" { // SetPeers calls this again when it has the address.
 		return
 	}
-	if m.opts.ID > p.ID {
-		p.knocking.Do(func() { m.tasks.Go(func() { m.keepKnocking(p) }) })
-		return
-	}
-	for ; p.dialledKinds < linkKinds(m.level); p.dialledKinds++ {
-		kind := p.dialledKinds
-		m.tasks.Go(func() { m.keepLink(p, kind) })
-	}
+	p.dialling.Do(func() {
+		if m.opts.ID > p.ID {
+			m.tasks.Go(func() { m.keepKnocking(p) })
+			return
+		}
+		for kind := range kinds {
+			m.tasks.Go(func() { m.keepLink(p, kind) })
+		}
+	})
 }
 
 // addressOf returns the address of a node, which may change.

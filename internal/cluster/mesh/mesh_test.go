@@ -139,7 +139,7 @@ func TestANodeThatIsRemovedDuringItsHandshakeGetsNoLink(t *testing.T) {
 	a, w := start(t, 1, "1")
 	paused := testenv.Listen(t)
 	a.SetPeers([]Peer{{2, paused.Addr().String()}})
-	var dialled [forBeats]net.Conn
+	var dialled [len(kinds)]net.Conn
 	for i := range dialled {
 		var err error
 		if dialled[i], err = paused.Accept(); err != nil {

@@ -8,23 +8,11 @@ import (
 	"io"
 	"net"
 	"sync"
-
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
 // If two nodes cannot reach each other, a third one relays their connections. It only copies bytes:
 // TLS and the greeting are between the two. A link is one of the lasting connections between two
 // nodes, of which there are several kinds. That of the routing stands for all of them.
-
-// SetLevel sets the cluster level, and dials the links that it adds.
-func (m *Mesh) SetLevel(level int) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.level = level
-	for _, p := range m.peers {
-		m.startDialling(p)
-	}
-}
 
 // Via returns the node that relays the link to another one; 0: the link is direct, or there is
 // none.
@@ -47,9 +35,6 @@ func (p *peer) hasDirectLink() bool {
 func (m *Mesh) relayFor(p *peer) *peer {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.level < clusterlevel.Relays { // Some node may run a release that cannot relay.
-		return nil
-	}
 	for _, other := range m.peers { // The order is random, so each gets its turn.
 		if other != p && other.hasDirectLink() {
 			return other

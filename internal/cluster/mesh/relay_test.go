@@ -5,7 +5,6 @@ import (
 	"net"
 	"testing"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/testkit/faultynet"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
@@ -39,7 +38,6 @@ func TestAThirdNodeRelaysABrokenLink(t *testing.T) {
 	defer line.Close()
 	line.Cut(true)
 	broken := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: line.Port()}
-	a.SetLevel(clusterlevel.Relays)
 	a.SetPeers([]Peer{{2, broken.String()}, {3, address(c)}})
 	b.SetPeers([]Peer{{1, "127.0.0.1:0"}, {3, address(c)}})
 	c.SetPeers([]Peer{{1, address(a)}, {2, address(b)}})

@@ -3,7 +3,6 @@ package mesh
 import (
 	"testing"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
@@ -31,7 +30,6 @@ func TestAnUrgentFrameOvertakesEntries(t *testing.T) {
 	there.mu.Unlock()
 	here, _ := start(t, 1, "1")
 	here.SetPeers([]Peer{{2, there.opts.Listener.Addr().String()}})
-	here.SetLevel(clusterlevel.Beats)
 	testenv.Until(t, "all connections are there", func() bool {
 		here.mu.Lock()
 		defer here.mu.Unlock()

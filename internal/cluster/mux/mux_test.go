@@ -171,12 +171,12 @@ func TestTheFramesKeepTheirFormat(t *testing.T) {
 	_, _ = st.Read(make([]byte, window))
 	_ = st.Close()
 	s.sendControl(frameBeat, 0, 0)
-	level3 := fmt.Sprintf("%q", s.queue)
+	ordinary := fmt.Sprintf("%q", s.queue)
 	st, _ = s.Open(nil)
 	s.queue = nil
 	st.SendAway()
 	s.sendControl(frameStop, 0, 0)
-	golden.Level(t, "streams", []string{level3, fmt.Sprintf("%q", s.queue)})
+	golden.Level(t, "streams", []string{ordinary, fmt.Sprintf("%q", s.queue)})
 }
 
 func TestAConnectionCarriesMoreStreamsThanThereArePorts(t *testing.T) {

@@ -21,12 +21,11 @@ import (
 
 // The kinds of frames.
 const (
-	frameOpen   = 'O' // with the request
-	frameData   = 'D'
-	frameCredit = 'C' // the sender has read size more bytes
-	frameClose  = 'X' // of both directions
-	frameBeat   = 'B'
-	// These begin with cluster level 7.
+	frameOpen     = 'O' // with the request
+	frameData     = 'D'
+	frameCredit   = 'C' // the sender has read size more bytes
+	frameClose    = 'X' // of both directions
+	frameBeat     = 'B'
 	frameSendAway = 'A' // closes the stream, because its client is sent away
 	frameStop     = 'S' // asks the other side to end the session: see Session.Stop
 )

@@ -4,8 +4,6 @@ import (
 	"errors"
 
 	"go.etcd.io/raft/v3/raftpb"
-
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
 // Raft relies on disks that keep what they have acknowledged. A node that returns to an old copy of
@@ -56,14 +54,14 @@ func (g *group) hasAppliedOther(index, term uint64) bool {
 }
 
 // stopDiverged makes this node fail, because it has applied entries that the leader lacks. First it
-// informs the other members, if their level knows that message.
+// informs the other members.
 func (r *Replica) stopDiverged() {
 	if r.logs.failed.Load() { // The node is stopping already.
 		return
 	}
 	// Each message travels under a group. This one uses the meta group, which all nodes have.
 	for id := range r.members.byID {
-		if id != r.o.ID && r.members.supports(clusterlevel.Divergence) {
+		if id != r.o.ID {
 			r.outbox.add(r.groups[metaGroup],
 				[]*raftpb.Message{{Type: msgDiverged.Enum(), From: new(r.o.ID), To: new(id)}})
 		}

@@ -21,7 +21,7 @@ func TestAMachineWithNewerLogsThanItsLeadersSaysSo(t *testing.T) {
 			1: vfs.NewCrashableMem(), 2: vfs.NewCrashableMem(), 3: vfs.NewCrashableMem(),
 		}
 		failures, told := make(chan error, 1), make(chan uint64, 2)
-		ms := &machines{member: replica.Member{Level: 6}}
+		ms := &machines{}
 		ms.adjust = func(o *replica.Options) {
 			o.FS, o.MaxLog = disks[o.ID], 1<<20
 			o.Diverged = func(id uint64) { told <- id }

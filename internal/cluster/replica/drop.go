@@ -6,14 +6,12 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
-
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
 // A node drops its copy of a group that has moved to others. It keeps its term and its vote, and
 // the group counts as loading. So if the group ever comes back, the node fetches the shards.
 
-// droppedMark is the value of kindLoad for such a group. It needs clusterlevel.Reports.
+// droppedMark is the value of kindLoad for such a group.
 const droppedMark = "dropped"
 
 // dropAfter is for how many ticks the leader must report that the node is not needed.
@@ -45,8 +43,7 @@ func (r *Replica) dropUnneeded(g *group) {
 // Only the goroutine that fetches the group calls it.
 func (r *Replica) dropIfLeft(g *group) (dropped bool) {
 	r.inbox.call(func() {
-		// Below that level, a node may run a release that does not know droppedMark.
-		dropped = g.left && r.members.supports(clusterlevel.Reports)
+		dropped = g.left && !r.members.awaitsUpgrade()
 		if dropped {
 			r.beginDrop(g)
 		}

@@ -26,7 +26,7 @@ func TestTheLogOfAGroupThatHasMovedLeavesTheDisk(t *testing.T) {
 			}
 			return size
 		}
-		ms := &machines{member: replica.Member{Level: 2}, disk: disk}
+		ms := &machines{disk: disk}
 		ms.start(t, 1)
 		value := make([]byte, 100<<10)
 		for tables() < 100<<10 {
@@ -36,7 +36,7 @@ func TestTheLogOfAGroupThatHasMovedLeavesTheDisk(t *testing.T) {
 		}
 		ms.disk = nil
 		ms.start(t, 2)
-		ms.set(t, replica.Member{ID: 1, Level: 2, Leaving: true})
+		ms.set(t, replica.Member{ID: 1, Leaving: true})
 		ms.await(t, 0, 1)
 		time.Sleep(13 * time.Second)
 		if size := tables(); size >= 100<<10 {

@@ -7,8 +7,6 @@ import (
 	"sync/atomic"
 
 	"go.etcd.io/raft/v3/raftpb"
-
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
 // Only the leader of a group knows its health. So each node reports the groups that it leads to all
@@ -87,29 +85,27 @@ func (t *healthTracker) hasQuorum(group byte) bool {
 // of each one that has a quorum. It sends these results to all members when they have changed, and
 // every reportEvery ticks. Then it publishes a new summary.
 func (t *healthTracker) update() {
-	hasReports, now := t.members.supports(clusterlevel.Reports), t.peers.now()
+	now := t.peers.now()
 	var encoded []byte
 	for _, g := range t.groups {
-		report, ok := groupReport{}, false
-		if g.leads() {
-			report, ok = assessQuorum(g.log.conf.GetConfState(), t.peers.hears, g.isPeerLoading)
-			// A leader serves no sessions before it has the lease. The meta group has no lease.
-			ok = ok && (g.leaseTerm != 0 || g.number == metaGroup)
-			if ok && g.number != metaGroup {
-				t.renewLease(g.number)
-			}
-		} else if !hasReports { // No leader reports at this cluster level, so this node estimates.
-			report, ok = t.estimateWithoutReports(g)
+		if !g.leads() {
+			continue
 		}
-		if ok {
-			report.by, report.at = t.self, now
-			t.reports[g.number] = report
-			encoded = append(encoded,
-				g.number, byte(report.spare), byte(min(report.copies, math.MaxUint8)))
+		report, ok := assessQuorum(g.log.conf.GetConfState(), t.peers.hears, g.isPeerLoading)
+		// A leader serves no sessions before it has the lease. The meta group has no lease.
+		if !ok || g.leaseTerm == 0 && g.number != metaGroup {
+			continue
 		}
+		if g.number != metaGroup {
+			t.renewLease(g.number)
+		}
+		report.by, report.at = t.self, now
+		t.reports[g.number] = report
+		encoded = append(encoded,
+			g.number, byte(report.spare), byte(min(report.copies, math.MaxUint8)))
 	}
 	isDue := now%reportEvery == 0 || !bytes.Equal(encoded, t.lastSent)
-	if hasReports && len(encoded) > 0 && isDue {
+	if len(encoded) > 0 && isDue {
 		for id := range t.members.byID {
 			t.sendReport(id, encoded)
 		}

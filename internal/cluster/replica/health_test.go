@@ -21,10 +21,10 @@ func (ms *machines) awaitHealth(t *testing.T, want replica.Health, ids ...uint64
 	}
 }
 
-// five starts five machines of level 2.
+// five starts five machines.
 func five(t *testing.T, replicas int) *machines {
 	t.Helper()
-	ms := &machines{member: replica.Member{Level: 2, Grows: true, Replicas: replicas}}
+	ms := &machines{member: replica.Member{Grows: true, Replicas: replicas}}
 	for id := range uint64(5) {
 		ms.start(t, id+1)
 	}

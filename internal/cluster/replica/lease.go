@@ -48,6 +48,8 @@ type leases struct {
 	// A new leader waits up to maxDateWait ticks of the Raft loop for knowsDate to report true.
 	knowsDate   func() bool
 	maxDateWait int
+	// No lease is granted while awaitsUpgrade reports true. Only the Raft loop calls it.
+	awaitsUpgrade func() bool
 
 	logsOverdue atomic.Bool // The clock sets it, and the Raft loop clears it after stepping down.
 
@@ -199,6 +201,7 @@ func (l *leases) grantEarned(g *group, tick int) {
 	case term == 0: // No lease waits to be granted.
 	case !g.leads() || g.node.BasicStatus().GetTerm() != term:
 		g.earned.term = 0
+	case l.awaitsUpgrade():
 	case l.knowsDate() || tick-g.earned.tick > l.maxDateWait:
 		g.leaseTerm, g.earned.term = term, 0
 		l.grant(g.number, firstEpoch+term)

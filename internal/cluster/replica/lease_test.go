@@ -40,7 +40,7 @@ func TestANodeLosesItsShardsWhileItsDiskHangs(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		hanging := spooltest.New()
-		ms := &machines{member: replica.Member{Level: 2}, adjust: func(o *replica.Options) {
+		ms := &machines{adjust: func(o *replica.Options) {
 			o.MaxLog, o.CheckEvery = 0, 0
 			if o.ID == 1 {
 				o.FS = hanging
@@ -141,7 +141,7 @@ func TestALongerElectionTimeoutOutlastsAStall(t *testing.T) {
 	t.Parallel()
 	for electionTicks, keeps := range map[int]bool{10: false, 40: true} {
 		synctest.Test(t, func(t *testing.T) {
-			ms := &machines{member: replica.Member{Level: 2}, adjust: func(o *replica.Options) {
+			ms := &machines{adjust: func(o *replica.Options) {
 				o.ElectionTicks, o.CheckEvery = electionTicks, 0
 			}}
 			ms.start(t, 1)

@@ -2,6 +2,7 @@ package replica_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"io"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -99,6 +101,7 @@ func (ms *machines) boot(t *testing.T, id uint64) replica.Member {
 		ms.adjust(&o)
 	}
 	me := ms.member
+	me.Level = cmp.Or(me.Level, clusterlevel.Oldest)
 	me.Zone = ms.zones[id]
 	if me.ID = id; id == 1 {
 		o.Founders = []replica.Member{me}
@@ -157,6 +160,7 @@ func (ms *machines) stop(id uint64) {
 // set changes a member, and waits until the first machine or the second one knows that.
 func (ms *machines) set(t *testing.T, m replica.Member) {
 	t.Helper()
+	m.Level = cmp.Or(m.Level, clusterlevel.Oldest)
 	for range 600 {
 		for _, r := range ms.all[:2] {
 			if r == nil {
@@ -241,7 +245,7 @@ func TestTheMembersDoNotNeedMachinesWithoutData(t *testing.T) {
 		}
 		ms.await(t, replica.Groups, 1, 2)
 		ms.await(t, 0, 3, 4)
-		renamed := replica.Member{ID: 2, Name: "new"}
+		renamed := replica.Member{ID: 2, Name: "new", Level: clusterlevel.Oldest}
 		ms.set(t, renamed)
 		time.Sleep(time.Minute)
 		if !slices.Contains(ms.all[2].Members(), renamed) {

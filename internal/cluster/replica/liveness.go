@@ -21,13 +21,6 @@ func (l *liveness) noteMessage(id uint64) { l.lastHeard[id] = l.now() }
 // noteDisconnect records that the connection to a node has ended.
 func (l *liveness) noteDisconnect(id uint64) { delete(l.lastHeard, id) }
 
-// isConnected reports whether a node has sent something since its connection last ended, however
-// long ago, or is this one.
-func (l *liveness) isConnected(id uint64) bool {
-	_, ok := l.lastHeard[id]
-	return ok || id == l.self
-}
-
 // hears reports whether a node has sent something lately, or is this one.
 func (l *liveness) hears(id uint64) bool {
 	at, ok := l.lastHeard[id]

@@ -15,12 +15,12 @@ func TestANodeIsHeardUntilItIsSilentOrDisconnects(t *testing.T) {
 		t.Error("two nodes must be a majority of three, and none of four")
 	}
 	now++
-	if l.hears(2) || !l.isConnected(2) {
-		t.Error("a silent node must be connected, but not heard")
+	if l.hears(2) {
+		t.Error("a silent node is heard")
 	}
 	l.noteMessage(2)
 	l.noteDisconnect(2)
-	if l.hears(2) || l.isConnected(2) {
+	if l.hears(2) {
 		t.Error("a node counts after its connection has ended")
 	}
 }

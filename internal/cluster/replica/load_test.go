@@ -64,13 +64,13 @@ func (ms *machines) expect(t *testing.T, id uint64, key string, want []byte) {
 func TestAMachineLeavesOnlyWhenAnotherHasItsData(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		ms := &machines{member: replica.Member{Level: 2}}
+		ms := &machines{}
 		large := bytes.Repeat([]byte("large"), 20_000)
 		ms.start(t, 1)
 		ms.put(t, "k", large)
 		release := ms.holdFirst(store.ShardOf("k"))
 		ms.start(t, 2)
-		ms.set(t, replica.Member{ID: 1, Level: 2, Leaving: true})
+		ms.set(t, replica.Member{ID: 1, Leaving: true})
 		time.Sleep(30 * time.Second)
 		if ms.all[0].Copies() == 0 {
 			t.Error("the only machine with the data has left")
@@ -83,7 +83,7 @@ func TestAMachineLeavesOnlyWhenAnotherHasItsData(t *testing.T) {
 		// Then it drops its copy, and fetches it again if it comes back.
 		time.Sleep(13 * time.Second)
 		ms.expect(t, 1, "k", nil)
-		ms.set(t, replica.Member{ID: 1, Level: 2})
+		ms.set(t, replica.Member{ID: 1})
 		ms.await(t, replica.Groups, 1)
 		ms.expect(t, 1, "k", large)
 	})

@@ -18,7 +18,7 @@ func TestAMachineThatIsCopyingLearnsThatItHasLeft(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var isBlocked atomic.Bool
-		ms := &machines{member: replica.Member{Level: 2}}
+		ms := &machines{}
 		ms.adjust = func(o *replica.Options) {
 			o.Fetch = func(
 				ctx context.Context, from uint64, shard byte, latest bool,
@@ -43,7 +43,7 @@ func TestAMachineThatIsCopyingLearnsThatItHasLeft(t *testing.T) {
 			t.Fatal("it fetches no group")
 		}
 		ms.cutOff(3)
-		ms.set(t, replica.Member{ID: 3, Level: 2, Leaving: true})
+		ms.set(t, replica.Member{ID: 3, Leaving: true})
 		time.Sleep(10 * time.Second)
 		ms.cutOff(0)
 		ms.await(t, 0, 3)

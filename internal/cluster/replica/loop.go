@@ -63,7 +63,7 @@ func (r *Replica) tick() {
 			r.watchLoading(g) // It notices a silent leader, and this node's removal.
 			continue
 		}
-		// A new leader's lease may be waiting until this node knows the date of the cluster.
+		// A new leader's lease may be waiting for the cluster's date, or for its upgrade.
 		r.leases.grantEarned(g, r.ticks)
 		g.node.Tick()
 		if g.campaignIn > 0 { // The leader has disconnected, so the election begins early.
@@ -96,6 +96,9 @@ func (r *Replica) maintain(g *group) {
 		return
 	}
 	r.trimLater(g)
+	if r.members.awaitsUpgrade() {
+		return
+	}
 	if g.leads() {
 		r.rebalancer.changeMembers(g)
 	}

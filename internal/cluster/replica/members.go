@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"maps"
-	"math"
 	"slices"
 	"time"
 )
@@ -25,7 +24,7 @@ type Member struct {
 	// by itself. Clusters that were begun at level 1 do not.
 	Replicas int  `json:"replicas,omitempty"`
 	Grows    bool `json:"grows,omitempty"`
-	// Zone is its cluster_zone. It is set from clusterlevel.Zones on.
+	// Zone is its cluster_zone. It is empty below clusterlevel.Zones.
 	Zone string `json:"zone,omitempty"`
 }
 
@@ -56,16 +55,13 @@ func (ms members) list() []Member {
 	)
 }
 
-// level returns the highest level of the format that all members know.
-func (ms members) level() int {
-	least := math.MaxInt
-	for _, m := range ms {
-		least = min(least, m.Level)
+// Level returns the cluster level, which is the highest one that all members know. It is 0 if there
+// are none.
+func Level(all []Member) int {
+	if len(all) == 0 {
+		return 0
 	}
-	if len(ms) == 0 {
-		return 1
-	}
-	return max(1, least) // Only tests have members without a level.
+	return slices.MinFunc(all, func(a, b Member) int { return cmp.Compare(a.Level, b.Level) }).Level
 }
 
 // clearZones gives the members the form in which nodes of an earlier level store them. Otherwise
@@ -120,13 +116,4 @@ func (r *Replica) Lacks(id uint64) bool {
 	}
 	_, err := r.awaitCommitted(r.groups[metaGroup])
 	return err == nil && lacks()
-}
-
-// Level returns the highest level of the package clusterlevel that all members know.
-func (r *Replica) Level() int {
-	all := make(members)
-	for _, m := range r.Members() {
-		all[m.ID] = m
-	}
-	return all.level()
 }

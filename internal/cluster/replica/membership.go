@@ -18,6 +18,7 @@ type membership struct {
 	onChange func([]Member)
 
 	byID   members
+	level  int
 	hosts  []uint64 // These members should have data.
 	zones  zones
 	places placement
@@ -50,17 +51,19 @@ func (ms *membership) read(db *pebble.DB, founders []Member) error {
 	return ms.update() // This places the groups, and publishes the members.
 }
 
-// supports reports whether all members know a level from the package clusterlevel.
-func (ms *membership) supports(level int) bool { return ms.byID.level() >= level }
+// awaitsUpgrade reports whether the members are unknown, or have a level at which no node serves.
+// The node then changes nothing but the members, so that it can go back to its earlier release.
+func (ms *membership) awaitsUpgrade() bool { return ms.level < clusterlevel.Oldest }
 
 // apply changes byID, and update must follow. It does not set a member whose level is below the
-// cluster's, because that node could not read what is in the logs.
+// cluster's, because that node could not read what is in the logs. All replicas must get the same
+// result from an entry, whichever release they had when they applied it.
 func (ms *membership) apply(c memberChange) {
-	if c.Set != nil && max(1, c.Set.Level) >= ms.byID.level() {
+	if c.Set != nil && c.Set.Level >= Level(ms.byID.list()) {
 		ms.byID[c.Set.ID] = *c.Set
 	}
 	delete(ms.byID, c.Remove)
-	if !ms.supports(clusterlevel.Zones) {
+	if Level(ms.byID.list()) < clusterlevel.Zones {
 		ms.byID.clearZones()
 	}
 }
@@ -68,12 +71,12 @@ func (ms *membership) apply(c memberChange) {
 // update places the groups anew after byID has changed, and publishes the members. It fails if they
 // all know a level that this program lacks, which means that this node was downgraded.
 func (ms *membership) update() error {
-	level := ms.byID.level()
-	if err := wire.CheckLevel(level); err != nil {
+	all := ms.byID.list()
+	ms.level = Level(all)
+	if err := wire.CheckLevel(ms.level); err != nil {
 		return err
 	}
-	ms.setLevel(level) // The store writes its entries in the format of this level.
-	all := ms.byID.list()
+	ms.setLevel(ms.level) // The store writes its entries in the format of this level.
 	ms.hosts, ms.zones = nil, make(zones)
 	for _, m := range all {
 		// A front node only takes clients. One that is leaving hosts no groups in the new

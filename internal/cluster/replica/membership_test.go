@@ -24,7 +24,7 @@ func membershipOf(t *testing.T, all ...Member) *membership {
 func TestANodeBelowTheLevelOfTheClusterCannotJoin(t *testing.T) {
 	t.Parallel()
 	ms := membershipOf(t, Member{ID: 1, Level: 3}, Member{ID: 2, Level: 2}, Member{ID: 3, Level: 4})
-	if all := ms.list(); len(all) != 2 || all[1].ID != 3 || !ms.supports(3) || ms.supports(4) {
+	if all := ms.list(); len(all) != 2 || all[1].ID != 3 || ms.level != 3 {
 		t.Errorf("the members are %+v", all)
 	}
 }

@@ -17,7 +17,10 @@ import (
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
+	"github.com/uniomq/unio/store/wire"
 )
+
+var onlyMember = Member{ID: 1, Level: wire.Newest()}
 
 // alone is a machine that reaches no other one.
 type alone struct {
@@ -36,7 +39,7 @@ func (m *alone) start() {
 	failed := func(err error) { m.t.Error(err) }
 	var err error
 	m.r, err = Open(Options{
-		ID: 1, Founders: []Member{{ID: 1}}, Dir: m.logs(), Tick: 5 * time.Millisecond,
+		ID: 1, Founders: []Member{onlyMember}, Dir: m.logs(), Tick: 5 * time.Millisecond,
 		Send: func(uint64, []byte) {}, Changed: func([]Member) {}, Failed: failed,
 		// The ticks are short, but the disk is a real one, whose syncs must not end the leases.
 		LeaseTicks: 6000,
@@ -158,7 +161,7 @@ func TestAMachineGoesOnAloneAfterARecovery(t *testing.T) {
 		t.Fatal(err)
 	}
 	applied, err := disk.AppliedIn(filepath.Join(m.dir, "store"))
-	if err := errors.Join(err, Recover(m.logs(), Member{ID: 1}, nil, &applied)); err != nil {
+	if err := errors.Join(err, Recover(m.logs(), onlyMember, nil, &applied)); err != nil {
 		t.Fatal(err)
 	}
 

@@ -217,16 +217,17 @@ func (r *Replica) connectParts() {
 		send: o.Send, sendUrgent: o.SendUrgent, peers: r.peers, log: o.Log,
 		frames: make(map[lane][]byte),
 	}
+	// The store writes its entries in the format of the cluster level. Only Start sets r.store, so
+	// the function looks it up when it is called.
+	r.members = newMembership(func(level int) { r.store.SetLevel(level) }, o.Changed)
 	// A new owner lets sessions expire by their stored dates, so a wrong clock would end them
 	// early. Its lease therefore waits until the node knows the cluster's date, the median of the
 	// clocks. Nobody serves the shards meanwhile, so after two election timeouts, about the cost of
 	// a failover, the node goes on without it.
 	r.leases = leases{
 		duration: o.LeaseTicks, knowsDate: o.KnowsDate, maxDateWait: 2 * o.ElectionTicks,
+		awaitsUpgrade: r.members.awaitsUpgrade,
 	}
-	// The store writes its entries in the format of the cluster level. Only Start sets r.store, so
-	// the function looks it up when it is called.
-	r.members = newMembership(func(level int) { r.store.SetLevel(level) }, o.Changed)
 	r.proposer = newChangeProposer(r.stop, o.ID, r.metaHasLeader.Load, func(entry []byte) {
 		r.inbox.addProposal(proposal{metaGroup, entry})
 	})

@@ -11,14 +11,13 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/uniomq/unio/internal/cluster/replica"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 )
 
 func TestANewNodeIsCopyingUntilAnotherMayStop(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		ms := &machines{member: replica.Member{Level: 2}}
+		ms := &machines{}
 		ms.start(t, 1)
 		awaitTrue(t, "the founder is complete", func() bool { return !ms.all[0].Copying() })
 		ms.start(t, 2)
@@ -44,7 +43,7 @@ func TestANodeThatCatchesUpBySnapshotsStopsCopying(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		disks := []vfs.FS{vfs.NewMem(), vfs.NewMem(), vfs.NewMem()}
-		ms := &machines{member: replica.Member{Level: 2}}
+		ms := &machines{}
 		ms.adjust = func(o *replica.Options) {
 			o.FS = disks[o.ID-1]
 			o.CheckEvery = math.MaxInt // A check of the replicas would append an entry.
@@ -67,7 +66,7 @@ func TestANodeThatCatchesUpBySnapshotsStopsCopying(t *testing.T) {
 func TestADrainMakesNoOtherNodeCopying(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		ms := &machines{member: replica.Member{Level: 2}}
+		ms := &machines{}
 		for id := range uint64(4) {
 			ms.start(t, id+1)
 		}
@@ -75,7 +74,7 @@ func TestADrainMakesNoOtherNodeCopying(t *testing.T) {
 			return slices.ContainsFunc(ms.all[:4], (*replica.Replica).Copying)
 		}
 		awaitTrue(t, "all have their replicas", func() bool { return !anyCopying() })
-		ms.set(t, replica.Member{ID: 4, Level: 2, Leaving: true})
+		ms.set(t, replica.Member{ID: 4, Leaving: true})
 		awaitTrue(t, "the node is drained", func() bool {
 			if anyCopying() {
 				t.Fatal("a node is copying again")
@@ -89,7 +88,7 @@ func TestLeadersNameTheZonesThatTheyNeed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ms := &machines{
-			member: replica.Member{Level: clusterlevel.Zones, Replicas: 3},
+			member: replica.Member{Replicas: 3},
 			zones:  map[uint64]string{1: "a", 2: "a", 3: "b", 4: "b", 5: "c"},
 		}
 		critical := func() (zones []string) {
@@ -117,24 +116,6 @@ func TestLeadersNameTheZonesThatTheyNeed(t *testing.T) {
 		ms.awaitHealth(t, replica.Health{Quorum: true, Replicas: 3, Short: replica.Groups}, 3, 4, 5)
 		if got := critical(); !slices.Equal(got, []string{"b", "c"}) {
 			t.Errorf("without zone a, the critical zones are %q", got)
-		}
-	})
-}
-
-func TestZonesCountOnlyWhenAllNodesKnowThem(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		ms := &machines{member: replica.Member{Level: clusterlevel.Zones - 1}}
-		ms.start(t, 1)
-		ms.put(t, "k", []byte("v"))
-		node := ms.all[0]
-		zoned := replica.Member{ID: 2, Level: clusterlevel.Zones, Zone: "b"}
-		if err := node.Set(zoned); err != nil {
-			t.Fatal(err)
-		}
-		awaitTrue(t, "the member is added", func() bool { return len(node.Members()) == 2 })
-		if zone := node.Members()[1].Zone; zone != "" {
-			t.Errorf("the zone %q is stored, which an older node would drop", zone)
 		}
 	})
 }

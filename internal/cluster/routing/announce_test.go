@@ -5,13 +5,11 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/uniomq/unio/store/wire"
 )
 
 func TestSubscriptionsThatComeDuringARoundShareTheNextOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := sender(wire.Newest())
+		n := sender()
 		var announced atomic.Int64
 		announce := func() { n.Announced(func() { announced.Add(1) }) }
 		answerOneRound := func(want int64) {

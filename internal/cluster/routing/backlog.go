@@ -16,19 +16,10 @@ const (
 	backlogBytes = 16 << 20
 )
 
-// backlogRule decides how the transfers that have waited in a stream are sent. Its method needs the
-// lock of outbound.
-type backlogRule interface {
-	// begin makes the transfers of a stream a backlog, which outbound.sendBacklog then sends.
-	begin(s *stream)
-}
+// beginBacklog makes the transfers of a stream a backlog, which outbound.sendBacklog then sends.
+func (s *stream) beginBacklog() { s.window = firstWindow }
 
-// windowedBacklogs is the backlogRule in which a growing window limits the transfers in flight.
-type windowedBacklogs struct{}
-
-func (windowedBacklogs) begin(s *stream) { s.window = firstWindow }
-
-func (s *stream) hasBacklog() bool { return s.window > 0 || s.isPaced() }
+func (s *stream) hasBacklog() bool { return s.window > 0 }
 
 // isBlocked reports whether a stream waits for its destination. It is restarted when that ends.
 func (o *outbound) isBlocked(s *stream) bool {
@@ -37,22 +28,11 @@ func (o *outbound) isBlocked(s *stream) bool {
 	return s.refused || !o.view.links[o.view.nodeOf(s.destination)] || awaitsFeed
 }
 
-// sendBacklog sends the next transfers of a stream that has a backlog, as many as may be in flight.
-// It does nothing for another stream.
-func (o *outbound) sendBacklog(s *stream) {
-	switch {
-	case s.window > 0:
-		o.sendWindow(s)
-	case s.isPaced(): // It has begun at an earlier level, and goes on as it has begun.
-		o.sendPaced(s)
-	}
-}
-
-// sendWindow sends transfers of a backlog until s.window of them, or about backlogBytes, have no
+// sendBacklog sends transfers of a backlog until s.window of them, or about backlogBytes, have no
 // reply yet. Each has a frame of its own, which tells the destination to let queues exceed their
-// limits for it. The backlog ends when all are sent.
-func (o *outbound) sendWindow(s *stream) {
-	if o.isBlocked(s) {
+// limits for it. The backlog ends when all are sent. Nothing is done for a stream without one.
+func (o *outbound) sendBacklog(s *stream) {
+	if !s.hasBacklog() || o.isBlocked(s) {
 		return
 	}
 	node := o.view.nodeOf(s.destination)

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/wire"
@@ -23,14 +22,11 @@ func batchMessages() int { return sizes.Choose("batch of parcels", 32, 2) }
 
 // SendAll sends Parcels at QoS 1 or 2 in their order, and calls done once for each when its
 // destinations have it, or with an error. Consecutive Parcels for the same destinations share a
-// transfer, if all nodes can read such frames.
+// transfer.
 func (n *Node) SendAll(all []*broker.Parcel, done func(error)) {
 	n.outbound.locked(func() {
 		for len(all) > 0 {
-			t := &transfer{parcel: all[0], source: n.view.id}
-			if n.view.supports(clusterlevel.Batches) {
-				t.more = followers(all[0], all[1:])
-			}
+			t := &transfer{parcel: all[0], more: followers(all[0], all[1:]), source: n.view.id}
 			all = all[t.messages():]
 			// dispatch numbers and sends the transfer, and reports its end once for all its
 			// messages.

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 )
 
@@ -36,7 +35,7 @@ func TestOnlyLikeMessagesShareAFrame(t *testing.T) {
 		"large":     func(p *broker.Parcel) { p.Message.Payload = make([]byte, batchBytes) },
 		"publisher": func(p *broker.Parcel) { p.Message.ClientID = "other" },
 	} {
-		n, all, done := sender(clusterlevel.Batches), parcels(40), 0
+		n, all, done := sender(), parcels(40), 0
 		change(all[3])
 		n.SendAll(all, func(error) { done++ })
 		if got := n.sizes(); !slices.Equal(got, []int{3, 1, 32, 4}) {
@@ -48,26 +47,9 @@ func TestOnlyLikeMessagesShareAFrame(t *testing.T) {
 	}
 }
 
-func TestAnOlderNodeGetsNoBatches(t *testing.T) {
-	n := sender(clusterlevel.Batches - 1)
-	n.SendAll(parcels(3), func(error) {})
-	if n.outbound.lastFrame != 3 {
-		t.Errorf("frames of %v messages", n.sizes())
-	}
-}
-
-func TestABacklogIsPacedByMessages(t *testing.T) {
-	n := sender(clusterlevel.Batches)
-	n.outbound.shardStreams[0].pace()
-	n.SendAll(parcels(1000), func(error) {})
-	if n.outbound.lastFrame != uint64(paceWindow/batchMessages()) {
-		t.Errorf("frames of %v messages", n.sizes())
-	}
-}
-
 func TestABatchWaitsForAShardThatWantsAnyOfItsMessages(t *testing.T) {
 	for filter, want := range map[string]int{"0": 0, "2": 0, "3": 3} {
-		n, done := sender(clusterlevel.Batches), 0
+		n, done := sender(), 0
 		n.SendAll(parcels(3), func(error) { done++ })
 		n.routes.replace(destination{shard: 0}, []string{filter})
 		n.outbound.locked(func() { n.outbound.dropUnwanted(0) })

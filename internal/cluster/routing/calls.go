@@ -4,8 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"time"
-
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
 // calls has the requests of this broker that other nodes have not answered yet.
@@ -30,22 +28,12 @@ func newCalls(v *view) *calls {
 	}
 }
 
-// Calls reports whether all nodes have the level at which they answer Call.
-func (n *Node) Calls() bool {
-	n.view.mu.RLock()
-	defer n.view.mu.RUnlock()
-	return n.view.supports(clusterlevel.Partitioning)
-}
-
 // Call sends a request of the broker to that of another node, and waits for the answer. It returns
-// nil if there is no link or it ends, if the cluster's level is too low, or if ctx or the Node ends
-// first.
+// nil if there is no link or it ends, or if ctx or the Node ends first.
 func (n *Node) Call(ctx context.Context, node uint64, request []byte) (answer []byte) {
 	cs, c, number := n.calls, call{node, make(chan []byte, 1)}, uint64(0)
 	cs.locked(func() {
-		// Partitioning is the first level of the cluster at which nodes answer calls. By these, a
-		// broker gets the retained messages that only their owner keeps.
-		if !n.view.links[node] || !n.view.supports(clusterlevel.Partitioning) {
+		if !n.view.links[node] {
 			c.answer <- nil
 			return
 		}

@@ -32,7 +32,7 @@ type claims struct {
 
 // localClaim is a client id that this node has a connection for, or is about to have one.
 type localClaim struct {
-	number        uint64 // It is the cluster's time, or a count in release 0.2.0.
+	number        uint64
 	stored        bool
 	began         time.Time
 	granted       chan struct{} // It is closed when the owner has answered.
@@ -171,7 +171,8 @@ func (cs *claims) sendToOwner(kind byte, key string, number uint64, stored bool)
 
 // setHolder runs at the owner of a client's shard. It notes which node is about to connect the
 // client, and evicts the client from the node that had it before. It returns false if the claim
-// must not be granted: this node is not sure to own the shard, or it knows a later connection.
+// must not be granted, because this node is not sure to own the shard. The caller has seen to it
+// that no later connection is known.
 func (cs *claims) setHolder(key string, h holder) bool {
 	if !cs.view.owns(store.ShardOf(key)) {
 		return false // The sender repeats the claim for the next owner.
@@ -182,16 +183,8 @@ func (cs *claims) setHolder(key string, h holder) bool {
 		return false // The sender retries.
 	}
 	previous, ok := cs.holders.lookup(key)
-	elsewhere := ok && previous.node != h.node
-	// Numbers are times. A claim that is older than the known one by more than clocks can differ
-	// has waited for a link, and is the one that loses. Within clockError, the claim that arrives
-	// last wins here.
-	if elsewhere && cs.precedes(h, previous) && previous.number-h.number > clockError {
-		cs.evictHolder(key, h, true) // True keeps the stored session.
-		return false
-	}
 	cs.holders.set(key, h)
-	if elsewhere {
+	if ok && previous.node != h.node {
 		// If the new session is clean, a stored one at the previous node ends, too.
 		cs.evictHolder(key, previous, h.stored)
 	}
@@ -243,11 +236,6 @@ func (cs *claims) storeNumber(key string, number uint64) {
 	}
 }
 
-// precedes reports whether a is known to have connected before b.
-func (cs *claims) precedes(a, b holder) bool {
-	return cs.view.order.isOrdered(a.stored) && a.number < b.number
-}
-
 // evictHolder ends the connection of a client at the node that has it, which may be this one. If
 // stored is false, a stored session of the client at that node ends, too.
 func (cs *claims) evictHolder(key string, h holder, stored bool) {
@@ -264,16 +252,15 @@ func (cs *claims) evict(key string, stored bool) {
 }
 
 // evictEarlier ends the connections of a client whose numbers are lower than claim: the one that
-// this node knows as the owner of the client's shard, and the one at this node. It leaves those
-// whose numbers, at an earlier level, do not tell when they began. Stored sessions stay.
+// this node knows as the owner of the client's shard, and the one at this node. Stored
+// sessions stay.
 func (cs *claims) evictEarlier(key string, claim uint64) {
-	// isOrdered says whether a number tells when its connection began.
 	h, isHeld := cs.holders.lookup(key)
-	if isHeld && cs.view.order.isOrdered(h.stored) && h.number < claim {
+	if isHeld && h.number < claim {
 		cs.holders.delete(key)
 		cs.evictHolder(key, h, true)
 	}
-	if c := cs.local.get(key); c != nil && cs.view.order.isOrdered(c.stored) && c.number < claim {
+	if c := cs.local.get(key); c != nil && c.number < claim {
 		cs.release(key, c.number)
 		c.grant() // A connection that still waits for its grant stops waiting.
 		cs.evict(key, true)
@@ -322,7 +309,7 @@ func (cs *claims) learnConnected(key string, h holder) {
 		cs.holders.set(key, h)
 	// The owner knows already that the reporting node has the client.
 	case previous.node == h.node:
-	case cs.precedes(previous, h):
+	case previous.number < h.number:
 		cs.holders.set(key, h)
 		// True keeps a stored session at that node.
 		cs.evictHolder(key, previous, true)

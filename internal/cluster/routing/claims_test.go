@@ -5,12 +5,11 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/store"
-	"github.com/uniomq/unio/store/wire"
 )
 
 // ownerOfClient returns a node that owns the shard of the client "dev", and has links to two more.
 func ownerOfClient() *Node {
-	n := linkedNode(wire.Newest(), 3, Options{})
+	n := linkedNode(3, Options{})
 	n.Gained(store.ShardOf("dev"), 1)
 	return n
 }
@@ -41,7 +40,7 @@ func TestAClaimThatWasDelayedEvictsNoLaterConnection(t *testing.T) {
 }
 
 func TestANewOwnerLearnsTheClientsOfThisNode(t *testing.T) {
-	n := linkedNode(wire.Newest(), 3, Options{})
+	n := linkedNode(3, Options{})
 	var c *localClaim
 	n.claims.locked(func() { c, _ = n.claims.begin("dev", 5, false) })
 	receive(t, n, 2, claimFrame(frameGrant, "dev", c.number, false))
@@ -52,7 +51,7 @@ func TestANewOwnerLearnsTheClientsOfThisNode(t *testing.T) {
 }
 
 func TestTheGrantOfAnEarlierOwnerDoesNotCount(t *testing.T) {
-	n := linkedNode(wire.Newest(), 3, Options{})
+	n := linkedNode(3, Options{})
 	var c *localClaim
 	n.claims.locked(func() { c, _ = n.claims.begin("dev", 5, false) })
 	receive(t, n, 3, feedFrame(store.ShardOf("dev"), 1))
@@ -89,7 +88,7 @@ func TestAClaimIsPatientOnlyWhileTheNodeServes(t *testing.T) {
 		{"without quorum", 2, true, false, 3 * time.Second},
 		{"stalled and alone", 1, false, true, 0},
 	} {
-		n := linkedNode(wire.Newest(), c.members, Options{})
+		n := linkedNode(c.members, Options{})
 		if !c.quorate {
 			n.Down(2)
 		}

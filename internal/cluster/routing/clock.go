@@ -3,8 +3,6 @@ package routing
 import (
 	"sync"
 	"time"
-
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
 // The number of a claim is the cluster's time when the CONNECT came. So all nodes agree on which of
@@ -126,14 +124,14 @@ func (c *clock) observe(other uint64) (jump uint64) {
 // learnTime moves the clock forward to the time of another node, and passes a large jump on to the
 // other nodes at once.
 func (v *view) learnTime(other uint64) {
-	if v.clock.observe(other) > clockError && v.supports(clusterlevel.SharedWills) {
+	if v.clock.observe(other) > clockError {
 		v.broadcast(v.clock.frame())
 	}
 }
 
-// broadcastTime keeps the clocks from drifting apart. A new link gets the time from beginCopies.
+// broadcastTime keeps the clocks from drifting apart. A new link gets the time from wills.linkUp.
 func (c *coordinator) broadcastTime(now time.Time) {
-	if c.view.supports(clusterlevel.SharedWills) && now.Sub(c.lastTimeBroadcast) >= time.Second {
+	if now.Sub(c.lastTimeBroadcast) >= time.Second {
 		c.lastTimeBroadcast = now
 		c.view.broadcast(c.view.clock.frame())
 	}

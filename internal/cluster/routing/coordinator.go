@@ -118,7 +118,7 @@ func (c *coordinator) tick(now time.Time, healthy bool) {
 	// Fail the messages whose publishers have waited too long.
 	c.outbound.expire(now)
 	// Request new feeds of the shards whose retained messages may differ from their owner's.
-	c.inbound.tick(now)
+	c.inbound.requestFeeds()
 	// Decide for each shard here whether its retained messages are too many for all nodes.
 	c.feeds.repartition()
 	// Copy wills to other nodes, and have the due ones published.

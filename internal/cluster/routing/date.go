@@ -6,7 +6,6 @@ import (
 	"time"
 
 	wall "github.com/uniomq/unio/internal/lib/clock"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
 // Sessions and messages expire at dates that one node stores and another one reads. So all nodes
@@ -68,15 +67,12 @@ type agreement struct {
 // known. If this node's clock differs from it by too much, all dates of the process follow the
 // cluster's from now on. The first date also starts the clock that numbers connections.
 func (p *Pulse) updateDate() {
-	now := time.Now()
-	a, own := &p.agreement, wall.OwnSkew(now)
-	if !p.view.supports(clusterlevel.Numbers) {
-		// Nodes of earlier levels send no dates, so this machine's counts. 0 is no level yet.
-		if p.view.level > 0 {
-			p.view.clock.settle(now)
-		}
+	// Until the members are known, this machine's clock would pass for a majority.
+	if p.view.members == 0 {
 		return
 	}
+	now := time.Now()
+	a, own := &p.agreement, wall.OwnSkew(now)
 	if low, high, ok := medianRange(p.clocks(own), p.view.voterCount()); ok {
 		a.narrow(low, high, p.agreedElsewhere())
 	}
@@ -159,12 +155,11 @@ func medianRange[T cmp.Ordered](known []T, count int) (low, high T, ok bool) {
 	return known[len(known)-majority], known[majority-1], true
 }
 
-// KnowsDate reports whether this node has heard the clocks of most data nodes since its start, or
-// has no way to ask for them.
+// KnowsDate reports whether this node has heard the clocks of most data nodes since its start.
 func (p *Pulse) KnowsDate() (knows bool) {
 	p.locked(func() {
 		p.updateDate()
-		knows = p.agreement.exists || !p.view.supports(clusterlevel.Numbers)
+		knows = p.agreement.exists
 	})
 	return knows
 }
@@ -173,12 +168,6 @@ func (p *Pulse) KnowsDate() (knows bool) {
 // be.
 func (n numbering) DateDoubt() time.Duration {
 	return time.Duration(n.node.pulse.uncertainty.Load())
-}
-
-// StoresSkips reports whether all nodes have clusterlevel.Skips.
-func (n numbering) StoresSkips() (stores bool) {
-	n.node.view.read(func() { stores = n.node.view.supports(clusterlevel.Skips) })
-	return stores
 }
 
 // ClockError returns how far this node's clock is ahead of the cluster's date, or 0 if it is right.

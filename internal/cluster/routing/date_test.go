@@ -51,7 +51,7 @@ func expectDate(t *testing.T, n *Node, ahead time.Duration) {
 
 func TestANodeWithAWrongClockFollowsTheOthers(t *testing.T) {
 	defer wall.Leave()
-	n := linkedNode(wire.Newest(), 3, Options{})
+	n := linkedNode(3, Options{})
 	if n.pulse.KnowsDate() {
 		t.Error("it knows the date before any answer")
 	}
@@ -86,14 +86,14 @@ func TestAWallClockThatIsAheadMakesNoOtherNodeJump(t *testing.T) {
 
 func TestAClockThatWasNeverSetIsNoGuess(t *testing.T) {
 	defer wall.Leave()
-	n := linkedNode(wire.Newest(), 3, Options{})
+	n := linkedNode(3, Options{})
 	answer(t, n, 2, time.Until(time.Unix(60, 0)), nil)
 	expectDate(t, n, 0)
 }
 
 func TestOneWrongClockChangesNoDate(t *testing.T) {
 	defer wall.Leave()
-	n := linkedNode(wire.Newest(), 3, Options{})
+	n := linkedNode(3, Options{})
 	answer(t, n, 2, -2*time.Hour, new(time.Duration(0)))
 	expectDate(t, n, 0)
 	answer(t, n, 3, 0, nil)

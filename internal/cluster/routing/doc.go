@@ -28,9 +28,6 @@
 //   - calls has requests to other nodes, and gaps notes which nodes may have missed messages.
 //   - Pulse measures the round trips to other nodes, and finds the date on which most agree.
 //
-// Where an earlier level of the cluster has another rule, the view has an interface for it, and a
-// file whose name begins with "older" has the earlier one: see levels.go.
-//
 // # Locks
 //
 // Every step holds the lock of the view. A step within one part holds it for reading, and then the

@@ -41,11 +41,10 @@ func takeSent(n *Node, to uint64, kind byte) (frames [][]byte) {
 
 // linkedNode returns a node that has links to all members, which have the numbers from 1 on. The
 // node 2 owns all shards.
-func linkedNode(level, members int, o Options) *Node {
+func linkedNode(members int, o Options) *Node {
 	o.Mesh = &recorder{sent: make(map[uint64][][]byte)}
 	n := newNode(1, broker.Make(), o)
 	n.view.pause.lastTick = time.Now().Add(time.Hour)
-	n.SetLevel(level)
 	n.SetMembers(members)
 	for node := range uint64(members) {
 		n.Up(node + 1)
@@ -66,4 +65,4 @@ func (r *routes) filtersOf(shard byte) []string {
 }
 
 // sender returns a node that sends to another one, which owns all shards and never replies.
-func sender(level int) *Node { return linkedNode(level, 2, Options{}) }
+func sender() *Node { return linkedNode(2, Options{}) }

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/testkit/golden"
 	"github.com/uniomq/unio/store"
 )
@@ -43,11 +42,11 @@ func TestFramesKeepTheirLevel(t *testing.T) {
 		parcel: &broker.Parcel{Message: m, Group: "$share/g/a/#", Retain: true},
 		source: 5, number: 6,
 	}}
-	hashed := sender(clusterlevel.Partitioning)
+	hashed := sender()
 	size := broker.RetainedSize{Messages: 1, Payloads: 2, Topics: 3}
 	hashed.routes.add("a/b", destination{shard: 7})
 	hashed.feeds.partitioned[7] = size
-	shaped := sender(clusterlevel.Fleets)
+	shaped := sender()
 	shaped.routes.add("a/+/b/#", destination{shard: 7})
 	lines := frameKinds(t)
 	for _, frame := range [][]byte{

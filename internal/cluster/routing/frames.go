@@ -33,7 +33,6 @@ const (
 	frameAbsent           = 'a' // shards, a shared subscription: all its members there are away
 	frameReply            = 'Y' // number of the frame, missing shards, taken
 
-	// from level 2 on
 	framePaced     = 'p' // frameParcel for a message of a backlog: the reply may be delayed
 	frameGap       = 'M' // the sender has left out the sessions of the receiver that are not stored
 	frameOwnerless = 'N' // shard, its last known filters: the sender knows no owner
@@ -41,40 +40,36 @@ const (
 	frameRefeed    = 'F' // shard: the sender needs its feed again
 	frameStamped   = 'Z' // a stamp, and then a frame with a retained message: see stamps.go
 
-	// of wills, from level 2 on: see willframes.go
-	frameWills    = 'B' // a part of a willSet
-	frameCopied   = 'b' // origin, highest, last: the sender has got this part
+	// These are about wills: see willframes.go.
+	frameWills    = 'B' // a newWill
+	frameCopied   = 'b' // origin, number, 1: the sender has got this will
 	frameDiscard  = 'X' // shard, number, position: a will has left the set of the sender
-	framePosition = 'x' // origin, position: how recent the sender's copy of a set is
+	framePosition = 'x' // origin, the highest position: the sender has a link to the origin
 	framePublish  = 'T' // shard, origin, up to, wills: a request
 	frameEntry    = 't' // shard, an entry of its ledger
 	frameRecent   = 'J' // digests and claims: see recent
 	frameReplaced = 'K' // claim, key: the sender has accepted a later connection
 	frameTime     = 'k' // the cluster's time at the sender: see clock.go
 
-	// from level 3 on
 	frameBatch = 'm' // a count, messages, and then the frameParcel that they follow: see batch.go
 
-	// from level 4 on
 	framePartition = 's' // frameShard with the size of the retained messages instead of them
 	frameSize      = 'z' // shard, the size of its retained messages: see partition.go
 	frameDigest    = 'd' // frameRetained for such a shard: shard, the digest of the topic
 	frameCall      = 'q' // number, a request for the broker: see calls.go
 	frameReturn    = 'u' // number, its answer
 
-	// from level 6 on
 	framePing    = 'i' // The receiver answers with framePong: see pulse.go.
 	framePong    = 'o' // It has two dates, and whether the sender is busy.
 	frameLeftOut = 'l' // It has the nodes that the sender leaves out: see leftout.go.
 
-	// of wills, from level 6 on: see keepers.go
+	// These are about the copies of wills: see keepers.go.
 	frameReplicaOf = 'E' // It has the shards of which the sender is a replica.
 	frameShardPart = 'H' // It has a shardPart.
 	frameKeep      = 'G' // It has the shards of the sender's willSet that the receiver must keep.
 	frameKept      = 'j' // It answers frameKeep.
-	framePositions = 'v' // It has shardPositions, and replaces framePosition in a broadcast.
+	framePositions = 'v' // It has shardPositions.
 
-	// from level 7 on
 	frameBacklog  = 'f' // It is frameParcel for a message that has waited: see backlog.go.
 	frameBusyPing = '!' // It is framePing from a node that is busy.
 )

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 )
 
@@ -209,16 +208,14 @@ func (g *gaps) noteForgotten(node uint64, downSince time.Time, missed bool) {
 func (g *gaps) newPeer(node uint64) *peer {
 	omitted := !g.lastOmission.IsZero() && !g.lastOmission.Before(g.forgotten[node])
 	delete(g.forgotten, node)
-	return &peer{needsGapReport: omitted && g.view.supports(clusterlevel.Gaps)}
+	return &peer{needsGapReport: omitted}
 }
 
 // sendGapReport tells a node that a message may have left it out. A link may end before it has
 // carried anything, so each new one repeats the report, until one has brought an answer.
 func (g *gaps) sendGapReport(to uint64) {
-	if p := g.view.peers[to]; p.needsGapReport {
+	if g.view.peers[to].needsGapReport {
 		g.view.send(to, []byte{frameGap})
-		// Before that level nothing answers.
-		p.needsGapReport = g.view.supports(clusterlevel.Numbers)
 	}
 }
 

@@ -3,13 +3,11 @@ package routing
 import (
 	"testing"
 	"time"
-
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
 func TestANewMemberIsToldOfAGapOnlyByANodeThatHasServedWithoutIt(t *testing.T) {
 	for hasServed, want := range map[bool]int{true: 1, false: 0} {
-		n := linkedNode(clusterlevel.Gaps, 2, Options{})
+		n := linkedNode(2, Options{})
 		if hasServed {
 			n.coordinator.locked(n.coordinator.checkReady)
 		}
@@ -23,7 +21,7 @@ func TestANewMemberIsToldOfAGapOnlyByANodeThatHasServedWithoutIt(t *testing.T) {
 }
 
 func TestAGapIsReportedUntilALinkHasCarriedIt(t *testing.T) {
-	n := linkedNode(clusterlevel.Numbers, 2, Options{})
+	n := linkedNode(2, Options{})
 	n.gaps.noteOmission()
 	n.SetMembers(3)
 	for link, want := range []int{1, 1, 0} {
@@ -39,7 +37,7 @@ func TestAGapIsReportedUntilALinkHasCarriedIt(t *testing.T) {
 }
 
 func TestANodeTellsWhomItLeavesOutUntilThatOneHasAnswered(t *testing.T) {
-	n := linkedNode(clusterlevel.Numbers, 3, Options{Grace: time.Second})
+	n := linkedNode(3, Options{Grace: time.Second})
 	announced := func(after time.Duration) [][]byte {
 		n.coordinator.locked(func() { n.gaps.announceLeftOut(time.Now().Add(after), n.pulse) })
 		return takeSent(n, 2, frameLeftOut)
@@ -60,7 +58,7 @@ func TestANodeTellsWhomItLeavesOutUntilThatOneHasAnswered(t *testing.T) {
 
 func TestANodeReportsTheGapsOfOneThatItLoses(t *testing.T) {
 	for last, want := range map[string]int{"l\x03": 1, "l": 0, "l\x01": 0} {
-		n := linkedNode(clusterlevel.Numbers, 3, Options{})
+		n := linkedNode(3, Options{})
 		receive(t, n, 2, []byte("l\x03"))
 		receive(t, n, 2, []byte(last))
 		n.Down(2)

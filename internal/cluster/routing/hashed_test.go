@@ -10,20 +10,13 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/topic"
 )
 
 func TestRoutesAgreeWithAModel(t *testing.T) {
-	n, r := sender(clusterlevel.Partitioning-1), rand.New(rand.NewPCG(1, 2))
+	n, r := sender(), rand.New(rand.NewPCG(1, 2))
 	var model [4][]string // It has the filters of each shard.
 	for step := range 5000 {
-		switch step {
-		case 100:
-			n.SetLevel(clusterlevel.Partitioning)
-		case 300:
-			n.SetLevel(clusterlevel.Fleets)
-		}
 		shard, filter := r.IntN(len(model)), drawFilter(r)
 		to := destination{shard: byte(shard)}
 		switch {
@@ -102,7 +95,7 @@ func TestARouteOutlivesAnotherWithItsHash(t *testing.T) {
 }
 
 func TestForgettingANodeWithoutANumberKeepsTheRoutesOfShardZero(t *testing.T) {
-	n := sender(clusterlevel.Partitioning)
+	n := sender()
 	n.routes.add("a", destination{shard: 0})
 	n.routes.removeNode(0)
 	var p broker.Parcel
@@ -117,7 +110,7 @@ func TestForgettingANodeWithoutANumberKeepsTheRoutesOfShardZero(t *testing.T) {
 func BenchmarkFeed(b *testing.B) {
 	for _, devices := range []int{100_000, 1_000_000} {
 		b.Run(strconv.Itoa(devices), func(b *testing.B) {
-			n, feed := sender(clusterlevel.Fleets), []string(nil)
+			n, feed := sender(), []string(nil)
 			before := liveBytes()
 			for i := range devices {
 				filter, shard := "dev/"+strconv.Itoa(i)+"/#", byte(i)
@@ -127,7 +120,7 @@ func BenchmarkFeed(b *testing.B) {
 				}
 			}
 			size := liveBytes() - before
-			prepared := prepareFilters(feed, clusterlevel.Fleets)
+			prepared := prepareFilters(feed)
 			for b.Loop() {
 				n.routes.replacePrepared(destination{shard: 0}, prepared)
 			}

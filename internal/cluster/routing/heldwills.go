@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 )
 
@@ -105,7 +104,7 @@ func (n *Node) Held() (held Held) {
 
 // requestHeld asks the owners to publish the held wills. Each tick calls it.
 func (ws *wills) requestHeld(now time.Time) {
-	if v := ws.view; !v.supports(clusterlevel.SharedWills) || !v.hasQuorum() || v.hasStaleOwners() {
+	if !ws.view.hasQuorum() || ws.view.hasStaleOwners() {
 		return
 	}
 	for _, s := range ws.held.sets {

@@ -28,8 +28,7 @@ type inbound struct {
 	refusing map[uint64]*store.ShardSet
 	// lastNumber has the last message of each source that the clean sessions here have got.
 	lastNumber     map[uint64]uint64
-	delayedReplies []*arrival // These wait for subscribers with much to take.
-	stamps         recentStamps
+	delayedReplies []*arrival              // These wait for subscribers with much to take.
 	topics         [store.Shards]*register // Only the shards of this node have one.
 	// needsFeed has the shards whose retained messages this node has changed as a former owner.
 	needsFeed store.ShardSet
@@ -50,7 +49,6 @@ type arrival struct {
 	addressed store.ShardSet   // These are all shards that the frame is for.
 	paced     bool             // The reply may wait for subscribers with much to take.
 	stamp     uint64           // It is 0 unless the message is retained.
-	topic     uint64           // This is the digest of the topic, if stamps has the stamp.
 
 	mu           sync.Mutex
 	pendingSteps int // Deliver must return, and the store must have everything.
@@ -102,9 +100,7 @@ func (in *inbound) receiveOwn(o *outbound, number uint64) {
 	}
 	// The arrival gets the fields that receive would have decoded from a frame.
 	t, p := frame.transfer, frame.parcel()
-	a := &arrival{
-		in: in, from: in.view.id, frame: number, paced: frame.paced, stamp: t.stamp, more: t.more,
-	}
+	a := &arrival{in: in, from: in.view.id, frame: number, paced: frame.paced, more: t.more}
 	a.delivery.Source, a.delivery.Number, a.delivery.IsBacklog = t.source, t.number, frame.isBacklog
 	a.deliver(&p, &frame.restarted)
 }
@@ -150,8 +146,8 @@ func (a *arrival) deliver(p *broker.Parcel, restarted *store.ShardSet) {
 	d.Message, d.More, d.Shards, d.Group, d.Retain = p.Message, &a.more, p.Shards, p.Group, p.Retain
 	d.Here = slices.Contains(p.Nodes, in.view.id)
 	shard := store.ShardOf(p.Message.Topic)
-	// The stamp says when a retained message was first routed. At earlier levels it precedes the
-	// frame instead.
+	// The stamp says when a retained message was first routed. A stored Parcel of version 1 has
+	// none.
 	if p.Birth != nil && p.Retain {
 		a.stamp = p.Birth.Stamp
 	}
@@ -170,10 +166,11 @@ func (a *arrival) deliver(p *broker.Parcel, restarted *store.ShardSet) {
 			d.Here, d.Shards = false, store.ShardSet{}
 		// There is no stamp to compare, or the message is not to be retained here.
 		case a.stamp == 0 || !d.Shards.Has(shard):
+		case !in.view.owns(shard): // The broker may have the shard before its register is in use.
+			a.postpone(shard)
 		default: // It is to be retained here, unless its topic has a later value.
-			// This marks d as superseded if so, and it is then delivered but not retained. It may
-			// also postpone the message, if this node's view does not have it as the owner yet.
-			in.view.retainedOrder.compare(a, p.Birth)
+			// This marks d as superseded if so, and it is then delivered but not retained.
+			in.compareStamp(d, p.Birth)
 		}
 	})
 	if !d.Here && d.Shards.Empty() { // No destination is left, so only the reply remains.
@@ -211,8 +208,8 @@ func (a *arrival) dropRefusedAndRepeated(restarted *store.ShardSet) {
 		d.Shards[i] &^= a.missing[i]
 	}
 	// The numbers of a source rise, so one that is not above the last is a retry. For stored
-	// sessions the store checks that. Only earlier releases send the source 0, which names none.
-	if d.Here && d.Source != 0 {
+	// sessions the store checks that.
+	if d.Here {
 		last := a.in.lastNumber[d.Source]
 		d.Here = d.Number > last
 		a.in.lastNumber[d.Source] = max(d.Number, last)
@@ -275,17 +272,11 @@ func (a *arrival) replyRetained() {
 	in, topic := a.in, a.delivery.Message.Topic
 	shard := store.ShardOf(topic)
 	attempted, failed := a.delivery.Shards.Has(shard), a.missing.Has(shard)
-	in.locked(func() {
-		if failed {
-			// The stamp of a message that was not stored must not make others look outdated.
-			in.stamps.withdraw(a.topic, a.stamp)
-		}
-		if attempted {
-			// If the shard has left meanwhile, this write may have undone the next owner's feed, so
-			// the next tick requests that again.
-			in.noteRetainedChange(shard)
-		}
-	})
+	if attempted {
+		// If the shard has left meanwhile, this write may have undone the next owner's feed, so the
+		// next tick requests that again.
+		in.locked(func() { in.noteRetainedChange(shard) })
+	}
 	switch {
 	case !attempted: // The shard has refused it before the store was asked.
 		a.reply()

@@ -8,10 +8,10 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// From clusterlevel.Fleets on, only the keepers of a shard get its wills (ADR 150). Each node says
-// of which shards it is a replica, and the origin of a willSet chooses: the replicas and the owner,
-// and further nodes if these are too few. It gives a keeper one whole shard at a time, and then
-// each change. It takes a shard away only when all of its new keepers have confirmed it.
+// Only the keepers of a shard get its wills (ADR 150). Each node says of which shards it is a
+// replica, and the origin of a willSet chooses: the replicas and the owner, and further nodes if
+// these are too few. It gives a keeper one whole shard at a time, and then each change. It takes a
+// shard away only when all of its new keepers have confirmed it.
 //
 // This file has the side of the origin, and willshards.go that of a keeper.
 //
@@ -58,44 +58,26 @@ const (
 	batchSize = 1 << 20
 )
 
-// willCopies decides which other nodes keep copies of the wills of this one. Its methods need the
-// lock of wills.
-type willCopies interface {
-	// begin starts to send a new link the wills that its node must have.
-	begin(to uint64, r *willReplica)
-	// update follows changes of links, owners and replicas.
-	update()
-	// copiesNeeded returns how many other nodes must have a will before its client gets CONNACK.
-	copiesNeeded(shard byte) int
-	// positionFrame returns the frame that says how current the copy of a lost node's wills is.
-	positionFrame(s *willSet) []byte
-}
-
-// keeperCopies is the willCopies in which only the keepers of a shard have its wills.
-type keeperCopies struct{ *wills }
-
-// begin notes which shards of lost origins the link must get. sendBatch sends them.
-func (k keeperCopies) begin(_ uint64, r *willReplica) {
-	r.orphans = make(map[uint64]*store.ShardSet)
-	for origin, s := range k.sets {
-		if !k.view.links[origin] && s != k.own {
-			r.orphans[origin] = new(s.presentShards)
+// orphanedShards returns the shards that this node keeps of each lost origin.
+func (ws *wills) orphanedShards() map[uint64]*store.ShardSet {
+	orphans := make(map[uint64]*store.ShardSet)
+	for origin, s := range ws.sets {
+		if !ws.view.links[origin] && s != ws.own {
+			orphans[origin] = new(s.presentShards)
 		}
 	}
+	return orphans
 }
 
-func (k keeperCopies) update() { k.updateKeepers() }
-
-// copiesNeeded returns so many that they are a majority of the shard's replicas, with this node.
-func (k keeperCopies) copiesNeeded(shard byte) int {
-	majority := k.placement.replicas/2 + 1
-	if k.placement.shards.Has(shard) {
+// copiesNeeded returns how many other nodes must have a will before its client gets CONNACK. With
+// this node, they are a majority of the shard's replicas.
+func (ws *wills) copiesNeeded(shard byte) int {
+	majority := ws.placement.replicas/2 + 1
+	if ws.placement.shards.Has(shard) {
 		majority--
 	}
-	return min(k.view.members/2, len(k.replicas), max(majority, 1))
+	return min(ws.view.members/2, len(ws.replicas), max(majority, 1))
 }
-
-func (keeperCopies) positionFrame(s *willSet) []byte { return positionsOf(s).frame() }
 
 // updateKeepers makes the right nodes keep copies of this node's wills. It chooses these keepers
 // anew if links, owners or replicas have changed, and sends each linked node the next wills that it
@@ -122,7 +104,7 @@ func (ws *wills) updateKeepers() {
 
 func (ws *wills) learnReplicaOf(from uint64, shards store.ShardSet) {
 	ws.replicas[from].replicaOf, ws.mustChooseKeepers = &shards, true
-	ws.view.copies.update()
+	ws.updateKeepers()
 }
 
 // chooseKeepers assigns to each linked node the shards for which it should keep copies of this
@@ -139,7 +121,7 @@ func (ws *wills) chooseKeepers() {
 		if owner := ws.replicas[ws.view.owner(shard)]; owner != nil && owner.replicaOf != nil {
 			owner.assigned.Add(shard)
 		}
-		lacking := max(minKeepers, ws.view.copies.copiesNeeded(shard))
+		lacking := max(minKeepers, ws.copiesNeeded(shard))
 		for _, r := range ws.replicas {
 			if r.assigned.Has(shard) {
 				lacking--
@@ -179,10 +161,7 @@ func (ws *wills) addSpareKeeper(shard byte) {
 // shards that it need not keep, once their keepers have them. A frameKeep ends the batch, and the
 // next one waits until the node has confirmed that.
 func (ws *wills) sendBatch(to uint64, r *willReplica) {
-	// Earlier levels send each node whole sets, and such a copy must end first. r.copying has those
-	// that are under way, and is nil until copying has begun on this link.
-	isCopyingWholeSets := r.copying == nil || len(r.copying) > 0
-	isReady := r.replicaOf != nil && r.unconfirmed == nil && !isCopyingWholeSets
+	isReady := r.replicaOf != nil && r.unconfirmed == nil
 	hasAll := r.isCurrent && r.sent == r.assigned && len(r.orphans) == 0
 	if !isReady || hasAll {
 		return

@@ -13,9 +13,6 @@ import (
 
 // withFleet connects devices with wills to the first of six nodes, and calls test with them.
 func withFleet(t *testing.T, test func(w *world, devices map[string]*client.Client)) {
-	if *level < 6 {
-		return // All nodes keep all wills there.
-	}
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorldOf(t, 6, *first, false)
 		defer w.end()

@@ -34,7 +34,7 @@ func TestALateConnectTakesNoSession(t *testing.T) {
 		defer cancel()
 		here, there := memnet.Pipe()
 		gone := &broker.Forwarded{Node: other.node.Node(), Number: 1 << 40}
-		go owner.b.ServeForwarded(gone, there)
+		go owner.b.AcceptForwarded(gone, there)
 		if late, err := client.Connect(ctx, here, o); err == nil {
 			t.Error("a client is accepted that has left")
 			_ = late.Close()

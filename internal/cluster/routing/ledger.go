@@ -227,7 +227,7 @@ func (t *ledgerTx) applyRequest(l *ledger, r *publishRequest) {
 		}
 		e.numbers[w.number], changed = time.Now(), true
 		isRevoked := r.from == 0
-		if isRevoked || t.wills.view.order.hasReconnected(w) {
+		if isRevoked || t.wills.hasReconnected(w) {
 			continue
 		}
 		m := r.messages[i]

@@ -5,14 +5,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store/wire"
 )
 
-// A node that has left out another one may fail before it can report that gap. So from
-// clusterlevel.Numbers on, it tells its linked nodes beforehand whom it leaves out, and they report
-// it in its place once their own link to it ends. All these methods are called within
-// coordinator.locked.
+// A node that has left out another one may fail before it can report that gap. So it tells its
+// linked nodes beforehand whom it leaves out, and they report it in its place once their own link
+// to it ends. All these methods are called within coordinator.locked.
 //
 // To leave out a node is to acknowledge messages without it, after it has had no link for
 // timeouts.grace and is forgotten. Its clean subscribers then have a gap. The report of a gap is a
@@ -24,9 +22,6 @@ import (
 // link, which begins with that report, or is no member any more. Each tick calls it.
 func (g *gaps) announceLeftOut(now time.Time, pulse *Pulse) {
 	v := g.view
-	if !v.supports(clusterlevel.Numbers) {
-		return
-	}
 	hasChanged := false
 	for id, p := range v.peers {
 		// The news gets half of the time until the node is forgotten. A node that shuts down has

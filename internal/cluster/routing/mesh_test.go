@@ -82,7 +82,7 @@ func (p *port) Forward(
 	}
 	here, there := memnet.Pipe()
 	w.streams = append(w.streams, here)
-	go w.to.b.ServeForwarded(f, there)
+	go w.to.b.AcceptForwarded(f, there)
 	return here, nil
 }
 

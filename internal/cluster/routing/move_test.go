@@ -14,6 +14,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/testkit/memnet"
 	"github.com/uniomq/unio/internal/transport/client"
 	"github.com/uniomq/unio/mqtt"
@@ -196,7 +197,8 @@ func TestALeaderHandsOverItsClientsBeforeItLeavesAGroup(t *testing.T) {
 		pause(30 * time.Second) // until the groups are balanced
 		p := w.nodes[2].p
 		d := w.device(p, "d", true)
-		if err := p.replica.Set(replica.Member{ID: 3, Leaving: true}); err != nil {
+		leaving := replica.Member{ID: 3, Level: clusterlevel.Oldest, Leaving: true}
+		if err := p.replica.Set(leaving); err != nil {
 			t.Fatal(err)
 		}
 		if within(15*time.Second, d.Done()) || p.replica.Copies() != 0 {

@@ -64,8 +64,6 @@ type Node struct {
 	suspend     func(cause error, stalled bool)
 }
 
-// The broker also uses the further methods of its interface clusterNode. Its tests assert that a
-// Node has them.
 var _ broker.Cluster = (*Node)(nil)
 
 // parts has the state of a Node. The package doc says what each part does.
@@ -98,7 +96,7 @@ func New(b *broker.Broker, o Options) *Node {
 }
 
 // newNode returns a Node whose periodic work has not begun: New starts that, and tests do without.
-// It builds each part after those that it uses, and begins with the rules of the earliest level.
+// It builds each part after those that it uses.
 func newNode(id uint64, b *broker.Broker, o Options) *Node {
 	// The view has the links, the members and the owners of shards. All parts read it.
 	v := newView(id, b, o)
@@ -122,9 +120,6 @@ func newNode(id uint64, b *broker.Broker, o Options) *Node {
 	p.inbound = newInbound(v, p.feeds, p.announcements, p.wills)
 	// takeover has the steps that change claims and wills together.
 	p.takeover = &takeover{view: v, claims: p.claims, wills: p.wills}
-	// The rules are what differs between the levels of a cluster. They refer to the parts, so they
-	// come last. SetLevel replaces them.
-	v.rules = p.chooseRules(0)
 	// The coordinator applies changes of links and owners to all parts, and does the periodic work.
 	n := &Node{parts: p, coordinator: newCoordinator(p, o)}
 	// This gives the Node the methods by which the broker gets the numbers of connections.

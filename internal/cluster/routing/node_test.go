@@ -107,37 +107,6 @@ func (slowLogin) Authenticate(context.Context, *broker.Client, []byte) error {
 	return nil
 }
 
-// Before all nodes have level 2, a will does not wait for them.
-func TestAWillThatReachesNoOwnerIsCounted(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 1, false)
-		defer w.end()
-		here, will := w.nodes[0].p, "t"
-		here.node.SetLevel(1)
-		for w.ownerOf(store.ShardOf(will)) == here {
-			will += "t"
-		}
-		nc, err := here.l.Dial()
-		if err != nil {
-			t.Fatal(err)
-		}
-		c, err := client.Connect(t.Context(), nc, client.Options{Connect: mqtt.Connect{
-			Version: mqtt.V5, CleanStart: true, Will: &mqtt.Will{Topic: will, QoS: 1, Retain: true},
-		}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		w.net.cut(here.port, w.ownerOf(store.ShardOf(will)).port)
-		_ = nc.Close() // without DISCONNECT
-		<-c.Done()
-		time.Sleep(10 * time.Second)
-		if n := here.b.Stats().Dropped[broker.DropStoreFull]; n != 1 {
-			t.Errorf("%d drops", n)
-		}
-	})
-}
-
 func TestAClientIsToldIfItsSessionHasNoOwner(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -5,11 +5,10 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 )
 
-// From clusterlevel.Numbers on, numbers decide the order, and no timeout does (ADR 139):
+// Numbers decide the order, and no timeout does (ADR 139):
 //
 //   - A connection gets its number at the node with its socket, and keeps it when it moves. It is
 //     refused or ended wherever a higher number of its client is known.
@@ -43,18 +42,12 @@ func (n numbering) NextNumber() (number uint64) {
 	return number
 }
 
-// ComparesNumbers reports whether all nodes have clusterlevel.Numbers.
-func (n numbering) ComparesNumbers() (compares bool) {
-	n.node.view.read(func() { compares = n.node.view.supports(clusterlevel.Numbers) })
-	return compares
-}
-
-// ClaimAs makes sure that no other node has a connection of a client, and that its earlier wills
+// Claim makes sure that no other node has a connection of a client, and that its earlier wills
 // are out of the way. It waits until the owner of the client's shard grants that, or for a limited
 // time. number is that of the connection, or 0 for a new one. stored says that the session is
 // stored, and stays fails if the client has left. The result is the number of the claim, or 0 if
 // the client has left or has had a later connection. key is the client id with its mount point.
-func (n numbering) ClaimAs(
+func (n numbering) Claim(
 	ctx context.Context, key string, number uint64, stored bool, stays func(context.Context) error,
 ) (claim uint64) {
 	var c *localClaim
@@ -77,15 +70,11 @@ func (n numbering) ClaimAs(
 }
 
 // BirthOf returns the numbers that order a retained message or a will that is routed now: a stamp
-// of the cluster's time, and its client and connection unless connection is 0. It returns nil while
-// some node does not compare them.
+// of the cluster's time, and its client and connection unless connection is 0.
 func (n numbering) BirthOf(origin store.Origin, key string, connection uint64) *broker.Birth {
 	v := n.node.view
 	v.mu.RLock()
 	defer v.mu.RUnlock()
-	if !v.supports(clusterlevel.Numbers) {
-		return nil
-	}
 	// A client's message may have lain in its socket during a pause: see newNumber.
 	b := &broker.Birth{Stamp: v.newNumber(origin == store.OriginClient)}
 	if connection != 0 {

@@ -7,9 +7,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
-	"github.com/uniomq/unio/store/wire"
 )
 
 func TestAMovingConnectionDisplacesNoLaterOne(t *testing.T) {
@@ -20,21 +18,6 @@ func TestAMovingConnectionDisplacesNoLaterOne(t *testing.T) {
 	}
 	if begin(6) == nil || begin(5) != nil || !n.Holds("dev", 6) {
 		t.Error("the earlier connection has got the client id")
-	}
-}
-
-func TestAConnectionKeepsItsNumberThroughAnUpgrade(t *testing.T) {
-	earlier, later := linkedNode(clusterlevel.Numbers-1, 3, Options{}), ownerOfClient()
-	const born = 5
-	earlier.takeover.locked(func() {
-		earlier.takeover.accept("dev", earlier.takeover.beginClaim("dev", born, true))
-	})
-	later.takeover.locked(func() {
-		later.takeover.beginClaim("dev", born, true)
-		later.takeover.learnRecent(earlier.wills.recent.newer)
-	})
-	if !later.Holds("dev", born) {
-		t.Error("what its earlier owner remembers of it has ended the connection")
 	}
 }
 
@@ -57,7 +40,7 @@ func TestAConnectThatHasWaitedIsOlderThanOneMeanwhile(t *testing.T) {
 }
 
 func TestNoNodeDeliversAWillAfterALaterConnection(t *testing.T) {
-	n := linkedNode(wire.Newest(), 3, Options{})
+	n := linkedNode(3, Options{})
 	receive(t, n, 3, replacedFrame(6, "dev"))
 	for connection, want := range map[uint64]bool{5: true, 6: false} {
 		will := &broker.Parcel{
@@ -71,7 +54,7 @@ func TestNoNodeDeliversAWillAfterALaterConnection(t *testing.T) {
 }
 
 func TestAWillIsStillOutdatedAfterItHasWaitedLong(t *testing.T) {
-	n := linkedNode(wire.Newest(), 3, Options{})
+	n := linkedNode(3, Options{})
 	receive(t, n, 3, replacedFrame(6, "dev"))
 	n.wills.locked(func() {
 		n.view.withFeed = store.AllShards
@@ -92,7 +75,7 @@ func TestAWillIsStillOutdatedAfterItHasWaitedLong(t *testing.T) {
 }
 
 func TestTheLaterMessagesOfAPublisherFailWithTheFirst(t *testing.T) {
-	n, failed := linkedNode(wire.Newest(), 2, Options{Timeout: time.Hour}), ""
+	n, failed := linkedNode(2, Options{Timeout: time.Hour}), ""
 	send := func(client string) {
 		m := &store.Message{Topic: "t", ClientID: client, QoS: 1}
 		n.Send(&broker.Parcel{Message: m, Shards: store.ShardSet{1}}, func(err error) {
@@ -145,7 +128,7 @@ func TestWithAllLinksOnlySomeNumbersAreStored(t *testing.T) {
 			if n.wills.mayLackWills(shard) == c.keepsWills {
 				t.Errorf("%+v: it may lack wills: %v", c, c.keepsWills)
 			}
-			n.view.order.remember("dev", holder{node: 2, number: 6, stored: c.isStored})
+			n.takeover.remember("dev", holder{node: 2, number: 6, stored: c.isStored})
 		})
 		if got := clients.stampOf(digest("dev")); got != c.want {
 			t.Errorf("%+v: the register has %d", c, got)

@@ -405,6 +405,7 @@ func TestAMessageFromBeforeAPauseIsOlderThanOneDuringIt(t *testing.T) {
 		p := &broker.Parcel{Retain: true, Message: &store.Message{
 			Topic: "state", Payload: []byte("old"), Retain: true,
 		}}
+		p.Birth = there.node.BirthOf(store.OriginClient, "", 0)
 		p.Shards.Add(store.ShardOf("state"))
 		there.node.Send(p, nil)
 		mend()

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/fifo"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -20,9 +19,8 @@ import (
 // shared subscription for one of whose members a Parcel is.
 //
 // A retained message has a stamp, the cluster's time when it was first routed, so that it replaces
-// no later one. From clusterlevel.Numbers on, the stamp is in Parcel.Birth. While such a message is
-// on its way, SUBACKs wait, or a new subscription could miss it both as a live and as a retained
-// one.
+// no later one. The stamp is in Parcel.Birth. While such a message is on its way, SUBACKs wait, or
+// a new subscription could miss it both as a live and as a retained one.
 
 // outbound sends Parcels to their destinations, and retries until each one has accepted them.
 type outbound struct {
@@ -41,7 +39,6 @@ type outbound struct {
 	lastFrame    uint64 // This is the number of the last frame with a message.
 	inflight     map[uint64]*inflightFrame
 	awaited      map[*transfer]struct{} // Publishers wait for these.
-	olderPacing
 
 	// outbox has the Parcels of the outboxes here. A publisher may wait for one before Relay.
 	outbox      map[parcelID]*transfer
@@ -61,7 +58,6 @@ type transfer struct {
 	more           []*store.Message // These follow the message of the Parcel: see batch.go.
 	source, number uint64           // By these a destination recognizes a retry.
 	sequence       uint64           // It orders all transfers of this node, of any source.
-	stamp          uint64           // A retained message without a Birth has one: see stamps.go.
 	remaining      int              // This many destinations lack it.
 	parent         *transfer        // It counts this transfer as a destination: see lategroups.go.
 
@@ -83,7 +79,6 @@ type stream struct {
 	firstFrame uint64 // This is the first frame since the last restart, or 0.
 	refused    bool   // The stream waits for the next owner, or for the next retry.
 	window     int    // It is 0, or how many transfers of a backlog may be in flight.
-	streamPace        // It takes the place of window before clusterlevel.Bursts.
 }
 
 // inflightFrame is a frame with a message that has no reply yet.
@@ -141,8 +136,7 @@ func (o *outbound) send(p *broker.Parcel, done func(error)) {
 			return
 		}
 		// The shard of the topic, the only one in p at QoS 0, gets a transfer of its own, which is
-		// retried. If the level is too low or too many of these wait, the shard stays in p, and
-		// gets the message once.
+		// retried. If too many of these wait, the shard stays in p, and gets the message once.
 		if o.retainQoS0(p, done) {
 			p.Shards = store.ShardSet{}
 		}
@@ -202,18 +196,13 @@ func (o *outbound) isInherited(t *transfer) bool {
 }
 
 // enqueue puts a transfer into the stream of each destination, which keeps it until that has
-// accepted it, and sends one frame to each node that has some of them. A retained message gets a
-// stamp if it has none, and holds up the SUBACKs of new subscriptions until it is retained.
+// accepted it, and sends one frame to each node that has some of them. A retained message holds up
+// the SUBACKs of new subscriptions until it is retained.
 func (o *outbound) enqueue(t *transfer) {
-	// A retained message at QoS 0 has got its sequence number and stamp in retainQoS0.
+	// A retained message at QoS 0 has got its sequence number in retainQoS0.
 	if t.sequence == 0 {
 		t.sequence = o.nextSequence()
 		if t.parcel.Retain {
-			// A message from the outbox of an earlier owner may be old, or retained already, so it
-			// must not get the present time.
-			if t.parcel.Birth == nil && !o.isInherited(t) {
-				t.stamp = o.view.newStamp(t.parcel.Message)
-			}
 			o.beginRetaining(t)
 		}
 	}
@@ -231,16 +220,12 @@ func (o *outbound) enqueue(t *transfer) {
 // backlog it takes its turn.
 func (o *outbound) addTo(streams []*stream, t *transfer) {
 	frames := make([]*inflightFrame, 0, 4)
-	// At earlier levels, a burst of wills would overflow the queues of subscribers.
-	if !o.view.supports(clusterlevel.Bursts) {
-		o.paceWills(streams, t)
-	}
 	for _, s := range streams {
 		s.transfers = append(s.transfers, t)
 		// A transfer that has waited in the outbox of a shard that is coming here makes the stream
 		// a backlog, which limits how many are in flight.
 		if o.isInherited(t) {
-			o.view.backlogs.begin(s)
+			s.beginBacklog()
 		}
 		if s.hasBacklog() {
 			o.sendBacklog(s)
@@ -340,10 +325,8 @@ func (o *outbound) transmit(frame *inflightFrame) {
 		o.view.send(frame.to, numberFrame(frameOwn, number))
 		return
 	}
-	t := frame.transfer
-	// The stamp of a retained message and the further messages of a batch are prefixes, if the
-	// transfer has them.
-	o.view.send(frame.to, stamped(t.stamp, batched(t.more, parcelFrame(number, frame))))
+	// The further messages of a batch are a prefix, if the transfer has any.
+	o.view.send(frame.to, batched(frame.transfer.more, parcelFrame(number, frame)))
 }
 
 // restartStream sends all transfers of a stream again from the first one, as a backlog, once its
@@ -351,7 +334,7 @@ func (o *outbound) transmit(frame *inflightFrame) {
 func (o *outbound) restartStream(s *stream) {
 	s.sent, s.firstFrame, s.refused = 0, 0, false
 	if len(s.transfers) > 0 {
-		o.view.backlogs.begin(s)
+		s.beginBacklog()
 		o.sendBacklog(s)
 	}
 }
@@ -449,12 +432,8 @@ func (o *outbound) delivered(t *transfer, s *stream) {
 	if !s.remove(t) {
 		return // An earlier reply has said so.
 	}
-	if s.window > 0 {
+	if s.hasBacklog() {
 		s.window++ // A backlog speeds up with each transfer that arrives.
-	}
-	// At earlier levels, the rate of arrivals decides whether a backlog stays paced.
-	if s.isPaced() {
-		o.notePacedArrival(s, t)
 	}
 	o.countDown(t)
 }
@@ -562,8 +541,6 @@ func (o *outbound) removeAll(which func(*transfer) bool) {
 // message again. A transfer in an outbox is durable, so only the wait for it ends, and it is still
 // retried. Each tick calls it.
 func (o *outbound) expire(now time.Time) {
-	// At earlier levels, deadlines are extended while a paced backlog drains.
-	now = now.Add(-o.extraTimeForPacing(now))
 	// The later messages of a publisher fail with the first, or they would overtake its retry.
 	var publishers map[string]bool
 	for t := range o.awaited {

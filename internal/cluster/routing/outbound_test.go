@@ -7,11 +7,10 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/store"
-	"github.com/uniomq/unio/store/wire"
 )
 
 func TestANewOwnerGetsWhatTheOldOneHasNotAcknowledged(t *testing.T) {
-	n, done := linkedNode(wire.Newest(), 3, Options{}), 0
+	n, done := linkedNode(3, Options{}), 0
 	for _, p := range parcels(3) {
 		n.Send(p, func(error) { done++ })
 	}
@@ -29,7 +28,7 @@ func TestANewOwnerGetsWhatTheOldOneHasNotAcknowledged(t *testing.T) {
 }
 
 func TestARefusedMessageIsSentAgainBeforeLaterOnes(t *testing.T) {
-	n, all := sender(wire.Newest()), parcels(2)
+	n, all := sender(), parcels(2)
 	n.Send(all[0], nil)
 	takeSent(n, 2, frameParcel)
 	receive(t, n, 2, replyFrame(1, &all[0].Shards, true))
@@ -46,7 +45,7 @@ func TestARefusedMessageIsSentAgainBeforeLaterOnes(t *testing.T) {
 }
 
 func TestAPublisherGetsAnErrorAtItsDeadline(t *testing.T) {
-	n := linkedNode(wire.Newest(), 2, Options{Timeout: time.Hour})
+	n := linkedNode(2, Options{Timeout: time.Hour})
 	var got error
 	n.Send(parcels(1)[0], func(err error) { got = err })
 	for wait, want := range []error{nil, errTimeout} {
@@ -63,7 +62,7 @@ func TestAPublisherGetsAnErrorAtItsDeadline(t *testing.T) {
 }
 
 func TestAQuestionWaitsOnlyForEarlierRetainedMessages(t *testing.T) {
-	n := linkedNode(wire.Newest(), 2, Options{Timeout: time.Hour})
+	n := linkedNode(2, Options{Timeout: time.Hour})
 	end := n.Retaining()
 	receive(t, n, 2, numberFrame(frameSubscribeBarrier, 1))
 	defer n.Retaining()()
@@ -77,7 +76,7 @@ func TestAQuestionWaitsOnlyForEarlierRetainedMessages(t *testing.T) {
 }
 
 func TestAShardAcceptsNothingUntilASeriesBegins(t *testing.T) {
-	n, shard := sender(wire.Newest()), store.ShardSet{1}
+	n, shard := sender(), store.ShardSet{1}
 	for i, c := range []struct {
 		fresh    store.ShardSet
 		refuses  bool
@@ -101,7 +100,7 @@ func TestAShardAcceptsNothingUntilASeriesBegins(t *testing.T) {
 }
 
 func TestANodeThatStopsFailsWhatHasNotArrived(t *testing.T) {
-	n, all := sender(wire.Newest()), parcels(2)
+	n, all := sender(), parcels(2)
 	var got []error
 	done := func(err error) { got = append(got, err) }
 	n.Send(all[0], done)

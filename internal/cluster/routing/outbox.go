@@ -2,7 +2,6 @@ package routing
 
 import (
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 )
 
@@ -13,14 +12,6 @@ import (
 type parcelID struct {
 	shard  byte
 	number uint64
-}
-
-// RecordsMoves reports whether all nodes write to the store which connection follows its session to
-// another node.
-func (n *Node) RecordsMoves() bool {
-	n.view.mu.RLock()
-	defer n.view.mu.RUnlock()
-	return n.view.supports(clusterlevel.StoredMoves)
 }
 
 // Relay begins to deliver the Parcel that the outbox of a shard has under a number. An outbox is

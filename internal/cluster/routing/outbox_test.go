@@ -7,7 +7,6 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/memory"
-	"github.com/uniomq/unio/store/wire"
 )
 
 // heldStore keeps the transactions that it gets, and commits none.
@@ -20,7 +19,7 @@ func (s *heldStore) Commit(tx *store.Tx) { s.held = append(s.held, tx) }
 
 func TestAWillIsOnItsWayUntilItHasLeftTheOutbox(t *testing.T) {
 	for _, result := range []error{nil, store.ErrNotOwner} {
-		n, s := linkedNode(wire.Newest(), 2, Options{Timeout: time.Hour}), new(heldStore)
+		n, s := linkedNode(2, Options{Timeout: time.Hour}), new(heldStore)
 		s.Store = memory.New()
 		if err := n.view.broker.Start(broker.Options{Store: s}); err != nil {
 			t.Fatal(err)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 )
 
@@ -149,7 +148,7 @@ func (r *ownerlessRecords) restore() {
 func (r *ownerlessRecords) recordShardsWithoutFeed() {
 	v := r.view
 	// The own records are nil until the node has started.
-	if r.own() == nil || !v.supports(clusterlevel.OwnerlessRecords) || !v.isVoter(v.id) {
+	if r.own() == nil || !v.isVoter(v.id) {
 		return
 	}
 	var added store.ShardSet
@@ -159,13 +158,11 @@ func (r *ownerlessRecords) recordShardsWithoutFeed() {
 		if v.shards[shard].feedLostAt.IsZero() {
 			continue
 		}
-		failed := v.electionsHaveFailed(shard)
-		// Earlier levels take a record as a sign that no owner is coming, so it waits for that.
-		if !r.hasOwn(shard) && (failed || v.supports(clusterlevel.EarlyRecords)) {
+		if !r.hasOwn(shard) {
 			r.own()[shard] = nil
 			added.Add(shard)
 		}
-		if failed && !r.durable.Has(shard) {
+		if v.electionsHaveFailed(shard) && !r.durable.Has(shard) {
 			// The new version makes the next tick save the record.
 			r.durable.Add(shard)
 			r.version++

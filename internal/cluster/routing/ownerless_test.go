@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 )
 
@@ -18,7 +17,7 @@ func waitsForShard0(n *Node, topic string) bool {
 
 // inTransit returns a node of five whose shard 0 has lost its owner, and is recorded by three.
 func inTransit(t *testing.T) *Node {
-	n := linkedNode(clusterlevel.EarlyRecords, 5, Options{Grace: time.Hour})
+	n := linkedNode(5, Options{Grace: time.Hour})
 	receive(t, n, 2, feedFrame(0, 1, "own"), lostFrame(0, 1), ownerlessFrame(0, nil))
 	if !waitsForShard0(n, "other") {
 		t.Error("two records of five are enough")
@@ -44,7 +43,7 @@ func TestARecordedShardWantsTheFiltersOfAllRecords(t *testing.T) {
 
 // A Clean Start does not wait for a shard that counts as ownerless, and leaves its stored session.
 func TestASlowStartIsNotTakenForFailedElections(t *testing.T) {
-	n := linkedNode(clusterlevel.EarlyRecords, 3, Options{Grace: time.Hour})
+	n := linkedNode(3, Options{Grace: time.Hour})
 	n.view.started = time.Now().Add(-24 * time.Hour)
 	n.view.withFeed.Remove(0)
 	n.view.shards[0] = shardState{}
@@ -103,7 +102,7 @@ func TestALiftWaitsUntilANodeHasNoticedThatItsLinkHasEnded(t *testing.T) {
 }
 
 func TestAnAnnouncementWaitsForALinkThatBeginsMeanwhile(t *testing.T) {
-	n, done := linkedNode(clusterlevel.EarlyRecords, 3, Options{Grace: time.Hour}), false
+	n, done := linkedNode(3, Options{Grace: time.Hour}), false
 	n.Down(3)
 	n.Announced(func() { done = true })
 	n.Up(3)
@@ -119,7 +118,7 @@ func TestAnAnnouncementWaitsForALinkThatBeginsMeanwhile(t *testing.T) {
 }
 
 func TestAnAnnouncementThatOvertakesAFeedWaitsForGrace(t *testing.T) {
-	n, done := linkedNode(clusterlevel.EarlyRecords, 2, Options{Grace: time.Hour}), false
+	n, done := linkedNode(2, Options{Grace: time.Hour}), false
 	n.feeds.links[2].awaitedBarrier = 1000 // The window is full.
 	n.Gained(0, 1)
 	n.Announced(func() { done = true })
@@ -136,7 +135,7 @@ func TestAnAnnouncementThatOvertakesAFeedWaitsForGrace(t *testing.T) {
 }
 
 func TestANodeThatReturnsHoldsUpOnlyItsMessages(t *testing.T) {
-	n := linkedNode(clusterlevel.EarlyRecords, 3, Options{Grace: time.Hour})
+	n := linkedNode(3, Options{Grace: time.Hour})
 	n.Down(3)
 	n.Up(3)
 	acknowledged := make(map[string]bool)

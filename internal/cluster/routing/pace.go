@@ -3,7 +3,6 @@ package routing
 import (
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 )
 
@@ -25,8 +24,7 @@ func (n *Node) PaceOutbox(shard byte) {
 func (o *outbound) isProgramBacklog(t *transfer) bool {
 	m := t.parcel.Message
 	isOfProgram := m.ClientID == "" || m.Origin == store.OriginNode // The latter is a delayed one.
-	return t.inOutbox && isOfProgram && o.view.supports(clusterlevel.DelayedReplies) &&
-		time.Now().Before(o.pacedOutbox[t.outboxShard])
+	return t.inOutbox && isOfProgram && time.Now().Before(o.pacedOutbox[t.outboxShard])
 }
 
 // retryDelayedReplies sends the replies that need not wait any more. The caller holds no lock.

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/wire"
 )
@@ -38,8 +37,7 @@ func (f *feeds) partitionOf(shard byte) broker.RetainedSize {
 		limit /= 2
 	}
 	size, total := f.view.broker.RetainedSizes(shard)
-	if !f.view.supports(clusterlevel.Partitioning) || footprint(total) <= limit ||
-		footprint(size) <= limit/store.Shards {
+	if footprint(total) <= limit || footprint(size) <= limit/store.Shards {
 		return broker.RetainedSize{}
 	}
 	return size

@@ -341,7 +341,7 @@ func TestABacklogComesAsFastAsQueuesTakeIt(t *testing.T) {
 	})
 }
 
-func TestASlowSubscriberDoesNotHoldUpABacklogForLong(t *testing.T) {
+func TestASlowSubscriberHoldsUpNoBacklogAndLosesNothing(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		const count, limit = 1000, 200
 		here, there := w.nodes[0].p, w.nodes[1].p
@@ -362,8 +362,8 @@ func TestASlowSubscriberDoesNotHoldUpABacklogForLong(t *testing.T) {
 		if n := arrived.Load(); n != count {
 			t.Errorf("only %d of %d publishers have their answer", n, count)
 		}
-		if there.b.Stats().Dropped[broker.DropQueueFull] == 0 {
-			t.Error("the drops of the slow subscriber are not counted")
+		if dropped := there.b.Stats().Dropped[broker.DropQueueFull]; dropped != 0 {
+			t.Errorf("%d messages are dropped", dropped)
 		}
 	})
 }
@@ -395,31 +395,32 @@ func TestABacklogGoesOnlyToShardsThatWantIt(t *testing.T) {
 	})
 }
 
-func TestABacklogWaitsForAClientThatReconnects(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		const count, limit = 300, 200
-		here, there := w.nodes[0].p, w.nodes[1].p
-		there.b.Reconfigure(broker.Options{Limits: broker.Limits{MaxQueuedMessages: limit}})
-		d := w.device(there, "d", true).subscribe("t", 1)
-		w.net.cut(here.port, there.port)
-		shards := store.ShardSet{}
-		shards.Add(store.ShardOf(d.ClientID()))
-		for range count {
-			here.node.Send(&broker.Parcel{
-				Message: &store.Message{Topic: "t", QoS: 1}, Shards: shards,
-			}, nil)
-		}
-		_ = d.Close()
-		w.net.link(here.port, there.port)
-		pause(2 * time.Second)
-		if dropped := there.b.Stats().Dropped[broker.DropQueueFull]; dropped != 0 {
-			t.Errorf("%d messages are dropped at once", dropped)
-		}
-		pause(5 * time.Second)
-		if dropped := there.b.Stats().Dropped[broker.DropQueueFull]; dropped != count-limit {
-			t.Errorf("%d messages are dropped for a client that stays away", dropped)
-		}
-	})
+func TestABacklogWaitsOnlyForAClientThatMayBeReconnecting(t *testing.T) {
+	const count, limit = 300, 200
+	for away, want := range map[time.Duration]int64{0: 0, time.Minute: count - limit} {
+		t.Run(away.String(), func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				here, there := w.nodes[0].p, w.nodes[1].p
+				there.b.Reconfigure(broker.Options{Limits: broker.Limits{MaxQueuedMessages: limit}})
+				d := w.device(there, "d", true).subscribe("t", 1)
+				_ = d.Close()
+				pause(away)
+				w.net.cut(here.port, there.port)
+				shards := store.ShardSet{}
+				shards.Add(store.ShardOf(d.ClientID()))
+				for range count {
+					here.node.Send(&broker.Parcel{
+						Message: &store.Message{Topic: "t", QoS: 1}, Shards: shards,
+					}, nil)
+				}
+				w.net.link(here.port, there.port)
+				pause(7 * time.Second)
+				if dropped := there.b.Stats().Dropped[broker.DropQueueFull]; dropped != want {
+					t.Errorf("%d messages are dropped, want %d", dropped, want)
+				}
+			})
+		})
+	}
 }
 
 func TestAMessageForALostMemberIsCounted(t *testing.T) {
@@ -479,9 +480,6 @@ func TestAPublisherOfQoS2BuildsNoBacklog(t *testing.T) {
 
 func TestAShardWithoutOwnerHoldsUpOnlyItsMessages(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		for _, m := range w.nodes {
-			m.p.node.SetLevel(4) // Later levels record a shard at once: see transit_test.go.
-		}
 		a, b, c := w.nodes[0].p, w.nodes[1].p, w.nodes[2].p
 		from, other := w.device(a, "publisher", false), w.device(a, "other", false)
 		d := w.device(b, "d", true)
@@ -497,10 +495,7 @@ func TestAShardWithoutOwnerHoldsUpOnlyItsMessages(t *testing.T) {
 
 		unwanted := other.publish("unwanted", 0, 1, false)
 		wanted := from.publish("wanted", 0, 1, false)
-		if within(grace, unwanted) {
-			t.Error("a message has passed before the shard was recorded")
-		}
-		if !within(4*grace, unwanted) || !within(grace, other.publish("unwanted", 1, 1, false)) {
+		if !within(grace, unwanted) || !within(grace, other.publish("unwanted", 1, 1, false)) {
 			t.Error("the shard holds up what it does not match")
 		}
 		if within(grace, wanted) {
@@ -550,7 +545,6 @@ func TestRecordsOfOwnerlessShardsOutliveARestart(t *testing.T) {
 			Mesh: w.nodes[0].p.port, Grace: grace, Kept: *kept,
 		})
 		defer n.Close()
-		n.SetLevel(2)
 		n.SetMembers(1)
 		n.Up(n.Node())
 		pause(5 * grace)

@@ -6,13 +6,11 @@ import (
 	"time"
 
 	wall "github.com/uniomq/unio/internal/lib/clock"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store/wire"
 )
 
-// Pulse pings the linked nodes from clusterlevel.Numbers on. The answers tell their round trips,
-// behind all other frames, and their dates (date.go). Its exported methods take the locks
-// themselves.
+// Pulse pings the linked nodes. The answers tell their round trips, behind all other frames, and
+// their dates (date.go). Its exported methods take the locks themselves.
 type Pulse struct {
 	guard
 	links       map[uint64]*pulseLink // There is one for each link to another node.
@@ -116,11 +114,11 @@ func (p *Pulse) hasAnswered(node uint64) bool {
 // because the pings of the others wait behind the frames that it has yet to handle.
 func (p *Pulse) ping(to uint64) {
 	l := p.links[to]
-	if !p.view.supports(clusterlevel.Numbers) || len(l.unanswered) >= maxUnanswered {
+	if len(l.unanswered) >= maxUnanswered {
 		return
 	}
 	kind := byte(framePing)
-	if p.isBusy && p.view.supports(clusterlevel.BusyPings) {
+	if p.isBusy {
 		kind = frameBusyPing
 	}
 	l.unanswered = append(l.unanswered, time.Now())
@@ -151,7 +149,7 @@ func (a pong) frame() []byte {
 func readPong(d *wire.Decoder) pong { return pong{d.Uint(), d.Uint(), d.Byte() != 0} }
 
 func (p *Pulse) learnPing(from uint64, isBusy bool) {
-	if l := p.links[from]; l != nil && p.view.supports(clusterlevel.BusyPings) {
+	if l := p.links[from]; l != nil {
 		l.isBusy = isBusy
 	}
 	now := time.Now()

@@ -6,14 +6,11 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
-	"github.com/uniomq/unio/store/wire"
 )
 
 func TestANodeIsBusyBeforeItsBatchOfFramesEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := sender(wire.Newest())
+		n := sender()
 		r := receiver{parts: &n.parts, coordinator: n.coordinator, from: 2}
 		// This makes the next change of the view take long.
 		n.coordinator.afterUnlock(func() { <-time.After(pingEvery) })
@@ -28,34 +25,31 @@ func TestANodeIsBusyBeforeItsBatchOfFramesEnds(t *testing.T) {
 }
 
 func TestPingsSayThatTheirSenderIsBusy(t *testing.T) {
-	for _, level := range []int{clusterlevel.Numbers, wire.Newest()} {
-		synctest.Test(t, func(t *testing.T) {
-			// Each is the node 2 for the other one.
-			slow, other := sender(level), sender(level)
-			sent := slow.view.mesh.(*recorder).sent
-			for _, isBusy := range []bool{true, false} {
-				clear(sent)
-				began := time.Now()
-				<-time.After(pingEvery)
-				if isBusy {
-					slow.pulse.noteHandling(began)
-				}
-				slow.pulse.locked(func() { slow.pulse.tick(time.Now()) })
-				receive(t, other, 2, sent[2][0])
-				want := isBusy && level > clusterlevel.Numbers
-				if got := other.pulse.RoundTrips()[2].IsBusy; got != want {
-					t.Errorf("level %d: busy is %t, want %t", level, got, want)
-				}
-				if len(takeSent(other, 2, framePong)) != 1 {
-					t.Errorf("level %d: the ping has no answer", level)
-				}
+	synctest.Test(t, func(t *testing.T) {
+		// Each is the node 2 for the other one.
+		slow, other := sender(), sender()
+		sent := slow.view.mesh.(*recorder).sent
+		for _, isBusy := range []bool{true, false} {
+			clear(sent)
+			began := time.Now()
+			<-time.After(pingEvery)
+			if isBusy {
+				slow.pulse.noteHandling(began)
 			}
-		})
-	}
+			slow.pulse.locked(func() { slow.pulse.tick(time.Now()) })
+			receive(t, other, 2, sent[2][0])
+			if got := other.pulse.RoundTrips()[2].IsBusy; got != isBusy {
+				t.Errorf("busy is %t, want %t", got, isBusy)
+			}
+			if len(takeSent(other, 2, framePong)) != 1 {
+				t.Error("the ping has no answer")
+			}
+		}
+	})
 }
 
 func TestTheFramesOfAReplacedLinkDoNotDelayTheNextOne(t *testing.T) {
-	n := linkedNode(wire.Newest(), 2, Options{IsReplaced: func(uint64) bool { return true }})
+	n := linkedNode(2, Options{IsReplaced: func(uint64) bool { return true }})
 	err := n.Receive(2, []byte{frameOwned, 7}, numberFrame(frameBarrier, 1))
 	if !errors.Is(err, net.ErrClosed) {
 		t.Errorf("got %v, want the end of the link", err)

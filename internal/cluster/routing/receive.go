@@ -68,7 +68,7 @@ type handler struct {
 func (r receiver) receive(frame []byte) error {
 	d := &wire.Decoder{P: frame}
 	kind, stamp := d.Byte(), uint64(0)
-	// A stamp and the further messages of a batch are prefixes of the frame proper.
+	// The stamp of a retained value and the further messages of a batch precede the frame proper.
 	if kind == frameStamped {
 		stamp, kind = d.Uint(), d.Byte()
 	}
@@ -81,7 +81,7 @@ func (r receiver) receive(frame []byte) error {
 	case frameParcel, framePaced, frameBacklog:
 		// With framePaced, the reply may wait for slow subscribers. With frameBacklog, their queues
 		// may exceed their limits.
-		a := &arrival{in: r.inbound, from: r.from, paced: kind == framePaced, stamp: stamp}
+		a := &arrival{in: r.inbound, from: r.from, paced: kind == framePaced}
 		a.more, a.delivery.Flusher, a.delivery.IsBacklog = more, r.out, kind == frameBacklog
 		return a.receive(d)
 	// This node has sent a message to itself, and the frame has only its number.
@@ -163,13 +163,13 @@ func (r receiver) decodeViewChange(kind byte, d *wire.Decoder) func() {
 	case frameShard, framePartition:
 		feed := readShard(kind, d)
 		// For a large shard this is most of the work, so it is done before all parts are locked.
-		filters := r.prepare(feed.filters)
+		filters := prepareFilters(feed.filters)
 		return func() { r.coordinator.learnFeed(r.from, feed, filters) }
 	case frameLost:
 		shard, epoch := d.Byte(), d.Uint()
 		return func() { r.coordinator.learnLost(r.from, shard, epoch) }
 	case frameCleanFilters:
-		filters := r.prepare(readFilters(d))
+		filters := prepareFilters(readFilters(d))
 		return func() { r.coordinator.learnCleanFilters(r.from, filters) }
 	case frameListeners:
 		listeners := readListeners(d)
@@ -194,13 +194,6 @@ func (r receiver) decodeViewChange(kind byte, d *wire.Decoder) func() {
 			r.coordinator.updateRecords()
 		}
 	}
-}
-
-// prepare hashes and sorts filters before the write lock of the view is taken.
-func (r receiver) prepare(filters []string) *preparedFilters {
-	var level int
-	r.view.read(func() { level = r.view.level })
-	return prepareFilters(filters, level)
 }
 
 // decodeFeedChange decodes a frame about the sender's subscriptions or retained messages, or its
@@ -235,10 +228,8 @@ func (r receiver) decodeFeedChange(kind byte, stamp uint64, d *wire.Decoder) han
 		return handler{r.inbound.locked, func() { r.inbound.learnRetained(r.from, m, stamp) }}
 	// A retained message of such a shard has changed. Only its stamp is noted here.
 	case frameDigest:
-		shard, topic := d.Byte(), d.Fixed()
-		return handler{r.inbound.locked, func() {
-			r.inbound.learnStamp(r.from, shard, topic, stamp)
-		}}
+		shard, _ := d.Byte(), d.Fixed() // The digest of the topic is not needed.
+		return handler{r.inbound.locked, func() { r.inbound.learnStamp(r.from, shard, stamp) }}
 	// It is frameGap: clean subscribers here may have missed messages, and are disconnected.
 	default:
 		return handler{r.gaps.locked, r.gaps.disconnectSubscribers}
@@ -328,25 +319,21 @@ func (r receiver) decodeClaim(kind byte, d *wire.Decoder) handler {
 // decoded makes a request to publish it a bad frame.
 func (r receiver) decodeWills(kind byte, d *wire.Decoder) func() {
 	switch kind {
-	// These wills extend this node's copy of the set of their origin, the node of their clients.
+	// The will extends this node's copy of the sender's set.
 	case frameWills:
-		p := &setPart{
-			origin: d.Uint(), position: d.Uint(), highest: d.Uint(),
-			first: d.Byte() != 0, last: d.Byte() != 0, wills: readWills(d),
-		}
-		return func() { r.wills.learnPart(r.from, p) }
+		n := readNewWill(d)
+		return func() { r.wills.learnNewWill(r.from, n) }
 	// The sender confirms a frameWills, for which a CONNACK may wait.
 	case frameCopied:
-		origin, highest, last := d.Uint(), d.Uint(), d.Byte() != 0
-		return func() { r.wills.learnCopied(r.from, origin, highest, last) }
+		_, number := d.Uint(), d.Uint() // The origin is this node.
+		return func() { r.wills.learnCopied(r.from, number) }
 	case frameDiscard:
 		shard, number, position := d.Byte(), d.Uint(), d.Uint()
 		return func() { r.wills.learnDiscard(r.from, shard, number, position) }
-	// The sender says how recent its copy of a lost node's wills is. The most recent one is
-	// published.
+	// The sender objects to the publication of a node's wills, because it has a link to that node.
 	case framePosition:
-		origin, position := d.Uint(), d.Uint()
-		return func() { r.wills.learnPosition(r.from, origin, position) }
+		origin := d.Uint()
+		return func() { r.wills.learnOriginLinked(origin) }
 	// The sender asks this node, as the owner of a shard, to publish wills.
 	case framePublish:
 		req := &publishRequest{

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 )
 
@@ -14,14 +13,13 @@ import (
 
 // recentClients has the clients that have connected while a link or an owner was missing, or just
 // before that was noticed. They may have an earlier connection behind that link, whose will must
-// not be published any more. So a node sends them to each new link. From clusterlevel.Numbers on,
-// it also has the connections to other nodes of which this one has heard. The lock of wills guards
-// it.
+// not be published any more. So a node sends them to each new link. It also has the
+// connections to other nodes of which this one has heard. The lock of wills guards it.
 type recentClients struct {
 	latestClaims
 	since time.Time // This is when the maps were last rotated, or a link was missing.
-	// past has the clients that have expired here, from clusterlevel.Numbers on. They are not sent,
-	// but a will may wait in a backlog for any time, and must then still be recognized as outdated.
+	// past has the clients that have expired here. They are not sent, but a will may wait in a
+	// backlog for any time, and must then still be recognized as outdated.
 	past latestClaims
 }
 
@@ -77,17 +75,15 @@ func (r *latestClaims) note(client, claim uint64) {
 
 // expire retires the older half of the clients each time that all links and owners have been there
 // for timeouts.lostNode. By then every node has heard of these connections. They are still
-// remembered in past, if the level compares the numbers of wills. Each tick calls it.
+// remembered in past. Each tick calls it.
 func (r *recentClients) expire(v *view, now time.Time) {
 	// While a link or an owner is missing, the time begins anew. withFeed has the shards whose
 	// owner is this node, or is linked and has sent their filters.
 	if v.lacksLinks() || v.withFeed != store.AllShards {
 		r.since = now
 	} else if now.Sub(r.since) > v.timeouts.lostNode {
-		if v.supports(clusterlevel.Numbers) {
-			for client, claim := range r.older {
-				r.past.note(client, claim)
-			}
+		for client, claim := range r.older {
+			r.past.note(client, claim)
 		}
 		r.newer, r.older, r.since = nil, r.newer, now
 	}

@@ -2,14 +2,11 @@ package routing
 
 import (
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 )
 
 // A transfer is a message that outbound retries until its destinations have it, or until its
-// deadline. A stamp is the cluster's time when a retained message was first routed. A message
-// replaces no value with a later stamp. From clusterlevel.Numbers on, it is in the Birth of the
-// Parcel.
+// deadline. The stamp in its Birth keeps a retry from replacing a newer value.
 
 // retainedQoS0 has the retained messages at QoS 0 that are on their way to the owners of their
 // topics. No window limits them, so a topic has one transfer, and only the latest message follows
@@ -28,13 +25,12 @@ func queuedSize(m *store.Message) int64 { return m.Size() + 512 }
 // retainQoS0 sends a retained message at QoS 0 to the owner of its topic, and retries as for one at
 // QoS 1. A topic has one such transfer on its way, and one that waits for it, whose message a newer
 // one replaces. So done is called only for the last message of a topic. It returns false, and does
-// nothing, if the level is too low or too many bytes are queued.
+// nothing, if too many bytes are queued.
 func (o *outbound) retainQoS0(p *broker.Parcel, done func(error)) bool {
 	u, m := &o.retainedQoS0, p.Message
 	// follows says that a transfer of the topic is on its way, and t is the one that waits for it.
 	t, follows := u.next[m.Topic]
-	// That level has brought stamps. Without them, a retry could replace a newer value.
-	if !o.view.supports(clusterlevel.SharedWills) || !follows && u.bytes > maxRetainedQoS0 {
+	if !follows && u.bytes > maxRetainedQoS0 {
 		return false
 	}
 	if t == nil {
@@ -45,11 +41,7 @@ func (o *outbound) retainQoS0(p *broker.Parcel, done func(error)) bool {
 		u.bytes -= queuedSize(t.parcel.Message)
 	}
 	u.bytes += queuedSize(m)
-	t.parcel, t.stamp, t.done = &broker.Parcel{Message: m, Retain: true, Birth: p.Birth}, 0, done
-	// A stamp keeps the message from replacing a later one. A Birth has its own.
-	if p.Birth == nil {
-		t.stamp = o.view.newStamp(m)
-	}
+	t.parcel, t.done = &broker.Parcel{Message: m, Retain: true, Birth: p.Birth}, done
 	t.parcel.Shards.Add(store.ShardOf(m.Topic))
 	if follows {
 		u.next[m.Topic] = t

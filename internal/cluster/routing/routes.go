@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/rendezvous"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -17,7 +16,7 @@ import (
 // A destination is a shard, for its stored sessions, or a node, for its clean ones. The shape of a
 // filter says where it has its wildcards. Of all filters with one shape only one can match a topic,
 // so a hash is enough to find it. Records are the last filters of shards without an owner, which
-// nodes exchange and store. A level is the version of the protocol that all nodes know.
+// nodes exchange and store.
 
 // routes maps filters to destinations. Of a filter with a shape it keeps only a hash: see ADR 96
 // and 149. All others, and shared subscriptions, are in an index.
@@ -84,7 +83,7 @@ func (n *Node) Route(name []byte, qos byte, p *broker.Parcel) (groups []*broker.
 	// Add the nodes whose filters of clean sessions are missing or stale.
 	known := len(p.Nodes)
 	n.gaps.addUnknownNodes(name, p, stale)
-	if n.view.supports(clusterlevel.Numbers) && (!unknown.Empty() || len(p.Nodes) > known) {
+	if !unknown.Empty() || len(p.Nodes) > known {
 		// Served lists the shared subscriptions that have a Parcel already. Those among the unknown
 		// filters get the message once these have come.
 		p.Served = servedBy(groups)
@@ -116,7 +115,7 @@ func isShared(filter string) bool {
 // hashedKeyOf returns the key under which the route of a filter is kept in place of its text: a
 // hash, with the positions of its wildcards (its shape) in the low bits. ok is false for a filter
 // that is kept by its text, such as a shared subscription or one with many wildcards.
-func hashedKeyOf(filter string, level int) (key uint64, ok bool) {
+func hashedKeyOf(filter string) (key uint64, ok bool) {
 	// The record of an ownerless shard has such keys in place of the filters.
 	if text, ok := strings.CutPrefix(filter, hashPrefix); ok {
 		key, err := strconv.ParseUint(text, 16, 64)
@@ -126,8 +125,7 @@ func hashedKeyOf(filter string, level int) (key uint64, ok bool) {
 		return 0, false
 	}
 	s, ok := shapeOf(filter)
-	// Earlier levels keep more filters by text, because their nodes cannot read these hashes.
-	if !ok || isUnhashedAt(level, s) {
+	if !ok {
 		return 0, false
 	}
 	return routeHash(filter) | uint64(s), true
@@ -150,7 +148,7 @@ func (r *routes) add(filter string, to destination) {
 }
 
 func (r *routes) addLocked(filter string, set *routeSet) {
-	if key, ok := hashedKeyOf(filter, r.view.level); ok {
+	if key, ok := hashedKeyOf(filter); ok {
 		r.hashed.add(key, set)
 	} else {
 		r.addNamedLocked(filter, set)
@@ -170,7 +168,7 @@ func (r *routes) remove(filter string, to destination) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	set := r.routeSetLocked(to)
-	if key, ok := hashedKeyOf(filter, r.view.level); ok {
+	if key, ok := hashedKeyOf(filter); ok {
 		r.hashed.remove(key, set)
 		return
 	}
@@ -216,18 +214,16 @@ func (r *routes) removeOwn(filter string, to destination) {
 // preparedFilters are filters in the form that routes keeps. For a large shard, that takes most of
 // the time of a feed, and it needs no lock.
 type preparedFilters struct {
-	all   []string
-	level int // They were prepared for this level.
 	named []string
 	keys  []uint64 // They are sorted.
 }
 
-// prepareFilters splits filters into the sorted keys of those that are hashed at a level, and the
-// others, which are kept by their text.
-func prepareFilters(all []string, level int) *preparedFilters {
-	p := &preparedFilters{all: all, level: level, keys: make([]uint64, 0, len(all))}
+// prepareFilters splits filters into the sorted keys of those that are hashed, and the others,
+// which are kept by their text.
+func prepareFilters(all []string) *preparedFilters {
+	p := &preparedFilters{keys: make([]uint64, 0, len(all))}
 	for _, filter := range all {
-		if key, ok := hashedKeyOf(filter, level); ok {
+		if key, ok := hashedKeyOf(filter); ok {
 			p.keys = append(p.keys, key)
 		} else {
 			p.named = append(p.named, filter)
@@ -239,13 +235,10 @@ func prepareFilters(all []string, level int) *preparedFilters {
 
 // replace replaces the routes to a destination.
 func (r *routes) replace(to destination, filters []string) {
-	r.replacePrepared(to, prepareFilters(filters, r.view.level))
+	r.replacePrepared(to, prepareFilters(filters))
 }
 
 func (r *routes) replacePrepared(to destination, filters *preparedFilters) {
-	if filters.level != r.view.level {
-		filters = prepareFilters(filters.all, r.view.level)
-	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.replaceLocked(r.routeSetLocked(to), filters)
@@ -282,7 +275,7 @@ func (r *routes) merge(shard byte, filters []string) {
 	defer r.mu.Unlock()
 	set := &r.shards[shard]
 	for _, filter := range filters {
-		key, hashed := hashedKeyOf(filter, r.view.level)
+		key, hashed := hashedKeyOf(filter)
 		if !set.named[filter] && (!hashed || !set.hashed.has(key)) {
 			r.addLocked(filter, set)
 		}

@@ -6,16 +6,14 @@ import (
 	"maps"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 )
 
 // A claim is a node's request to the owner of a client's shard to let the client connect. It has
 // the number of the connection, which is higher for a later one. A localClaim is the claim at the
 // node that makes it, and a holder is the same at the owner. A key is a client id with its mount
-// point. stored says that the session is stored in the shard, and so is not a clean one. view.order
-// has the rules that differ between the levels of a cluster. The origin of a will is its client's
-// node.
+// point. stored says that the session is stored in the shard, and so is not a clean one. The origin
+// of a will is its client's node.
 
 // takeover has the steps by which a connection replaces the earlier ones of its client. They change
 // claims and wills together, so that no will is published after the next CONNACK.
@@ -45,14 +43,6 @@ func (v *view) claimTimeout() time.Duration {
 		return 0
 	}
 	return v.timeouts.claim
-}
-
-// Claim makes sure that no other node has a connection of a client, like ClaimAs, and gives the
-// connection a new number.
-func (n *Node) Claim(
-	ctx context.Context, key string, stored bool, stays func(context.Context) error,
-) (claim uint64) {
-	return n.ClaimAs(ctx, key, 0, stored, stays)
 }
 
 // awaitGrant waits until the owner of a client's shard has granted a claim, and repeats the claim
@@ -90,19 +80,18 @@ func (n *Node) awaitGrant(ctx context.Context, key string, c *localClaim) bool {
 }
 
 // beginClaim notes that a client is about to connect to this node, and sends that claim to the
-// owner of its shard. The connection keeps its number if it has one and the level allows that, and
-// otherwise gets a new one. It returns nil if the client has had a later connection, or this one
-// has a claim already.
+// owner of its shard. A connection without a number gets a new one. It returns nil if the client
+// has had a later connection, or this one has a claim already.
 func (t *takeover) beginClaim(key string, number uint64, stored bool) *localClaim {
-	if number == 0 || !t.view.order.keepsNumber(stored) {
+	if number == 0 {
 		number = t.view.newNumber(false)
-	} else if t.view.order.isOutdated(key, number) || t.claims.find(key, number) != nil {
+	} else if t.isOutdated(key, number) || t.claims.find(key, number) != nil {
 		return nil
 	}
 	// The number may be from another node, and later connections here must get higher ones.
 	t.view.clock.observe(number)
 	c, replaces := t.claims.begin(key, number, stored)
-	if replaces && t.wills.latestOwn(key) != nil && t.view.supports(clusterlevel.SharedWills) {
+	if replaces && t.wills.latestOwn(key) != nil {
 		// The owner grants the claim only after the will of the earlier connection here is
 		// published, so that connection must end now. evict does not wait, and true keeps a stored
 		// session.
@@ -116,7 +105,7 @@ func (t *takeover) beginClaim(key string, number uint64, stored bool) *localClai
 func (t *takeover) refuseOutdated(key string, h holder) bool {
 	v := t.view
 	v.clock.observe(h.number)
-	if !v.owns(store.ShardOf(key)) || !t.view.order.isOutdated(key, h.number) {
+	if !v.owns(store.ShardOf(key)) || !t.isOutdated(key, h.number) {
 		return false
 	}
 	v.send(h.node, v.clock.frame())
@@ -127,7 +116,7 @@ func (t *takeover) refuseOutdated(key string, h holder) bool {
 // grant answers a claim, and remembers it.
 func (t *takeover) grant(key string, h holder) {
 	if t.claims.grant(key, h) {
-		t.view.order.remember(key, h)
+		t.remember(key, h)
 	}
 }
 
@@ -136,7 +125,7 @@ func (t *takeover) grant(key string, h holder) {
 func (t *takeover) learnConnected(key string, h holder) {
 	if !t.refuseOutdated(key, h) {
 		t.claims.learnConnected(key, h)
-		t.view.order.keepIfNeeded(key, h)
+		t.keepIfNeeded(key, h)
 	}
 }
 
@@ -144,7 +133,7 @@ func (t *takeover) learnConnected(key string, h holder) {
 // the earlier ones.
 func (t *takeover) learnReplaced(key string, claim uint64) {
 	t.replaceEarlier(key, claim)
-	t.view.order.remember(key, holder{number: claim})
+	t.remember(key, holder{number: claim})
 }
 
 // learnClaim handles a claim at the owner of the client's shard. With a claim, a node asks whether
@@ -155,7 +144,7 @@ func (t *takeover) learnClaim(key string, h holder) {
 	// Until its grant, the connection does not count as accepted, so it outdates no will.
 	h.pending = true
 	// setHolder evicts the client from its last node. It is false if this node is not sure to own
-	// the shard, or knows a later connection.
+	// the shard.
 	if t.refuseOutdated(key, h) || !t.claims.setHolder(key, h) {
 		return
 	}
@@ -187,17 +176,13 @@ func (t *takeover) awaitEarlierWills(key string, h holder) bool {
 	// A key is a client id with its mount point. Waits and wills in flight go by the id alone.
 	id, _ := store.SplitKey(key)
 	overdue := false
-	expire := func(anyway bool) {
+	defer time.AfterFunc(v.timeouts.earlierWill, func() {
 		ws.locked(func() {
-			// At earlier levels, a healthy node delays its wills while another node is missing.
-			// Then only the second timer makes them overdue.
-			overdue = anyway || !v.order.delaysWills()
+			overdue = true
 			// This makes the condition below run again.
 			ws.wake(id)
 		})
-	}
-	defer time.AfterFunc(v.timeouts.earlierWill, func() { expire(false) }).Stop()
-	defer time.AfterFunc(v.timeouts.earlierWill+v.timeouts.lostNode, func() { expire(true) }).Stop()
+	}).Stop()
 	holds := true
 	// The condition runs under the lock of wills, at once and after each change for the client.
 	ended := ws.await(context.Background(), id, func() bool {
@@ -264,7 +249,7 @@ func (n *Node) awaitPublishedWills(ctx context.Context, key string, claim uint64
 
 // accept makes a claim final, also if nobody has answered it.
 func (t *takeover) accept(key string, c *localClaim) {
-	t.view.order.announce(key, c)
+	t.announce(key, c)
 	c.grant()
 	c.checkConnected = nil
 	t.wills.recent.note(digest(key), c.number)
@@ -306,7 +291,6 @@ func (t *takeover) learnRecent(claims map[uint64]uint64) {
 			}
 		}
 	}
-	// An order by numbers keeps them, so that earlier connections and wills that turn up later
-	// lose, too.
-	t.view.order.rememberRecent(claims)
+	// Earlier connections and wills that turn up later must lose, too.
+	t.rememberRecent(claims)
 }

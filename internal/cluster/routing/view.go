@@ -27,12 +27,10 @@ type view struct {
 
 	mu      sync.RWMutex
 	members int
-	level   int
-	rules
-	voters voters
-	links  map[uint64]bool  // A node also has a link to itself.
-	peers  map[uint64]*peer // These are the nodes that have a link, or had one until lately.
-	shards [store.Shards]shardState
+	voters  voters
+	links   map[uint64]bool  // A node also has a link to itself.
+	peers   map[uint64]*peer // These are the nodes that have a link, or had one until lately.
+	shards  [store.Shards]shardState
 	// withFeed has the shards that this node owns, or whose owner has sent its feed and is still
 	// linked.
 	withFeed store.ShardSet

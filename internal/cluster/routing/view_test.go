@@ -4,8 +4,6 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"github.com/uniomq/unio/store/wire"
 )
 
 // feedFrame returns the feed of a shard without retained messages.
@@ -35,7 +33,7 @@ func TestAQuorumIsMoreThanHalfOfTheVoters(t *testing.T) {
 		{"without data, with the voter", 3, []uint64{2}, []uint64{3}, true},
 		{"without data, without the voter", 3, []uint64{2}, []uint64{2}, false},
 	} {
-		n := linkedNode(wire.Newest(), c.members, Options{})
+		n := linkedNode(c.members, Options{})
 		n.SetVoters(len(c.voters),
 			func(node uint64) bool { return slices.Contains(c.voters, node) })
 		for _, node := range c.down {
@@ -60,7 +58,7 @@ func TestTheTimesForFailuresFollowGrace(t *testing.T) {
 		},
 	} {
 		want.grace = grace
-		n := linkedNode(wire.Newest(), 2, Options{Grace: grace})
+		n := linkedNode(2, Options{Grace: grace})
 		if n.view.timeouts != want {
 			t.Errorf("got %+v, want %+v", n.view.timeouts, want)
 		}
@@ -73,7 +71,7 @@ func TestTheTimesForFailuresFollowGrace(t *testing.T) {
 
 func TestAHigherEpochSupersedesTheOwner(t *testing.T) {
 	var epochs []uint64
-	n := linkedNode(wire.Newest(), 2, Options{Superseded: func(shard byte, epoch uint64) {
+	n := linkedNode(2, Options{Superseded: func(shard byte, epoch uint64) {
 		if shard != 7 {
 			t.Errorf("shard %d is superseded", shard)
 		}
@@ -90,7 +88,7 @@ func TestAHigherEpochSupersedesTheOwner(t *testing.T) {
 
 func TestANodeThatWasAwayNoticesAGapAfterTheClusterHasShrunk(t *testing.T) {
 	for members, want := range map[int]bool{3: true, 2: false} {
-		n, now := linkedNode(wire.Newest(), members, Options{Grace: time.Second}), time.Now()
+		n, now := linkedNode(members, Options{Grace: time.Second}), time.Now()
 		n.gaps.hasLastingQuorum(now)
 		n.SetMembers(2)
 		back := now.Add(time.Minute)

@@ -54,17 +54,29 @@ func readWills(d *wire.Decoder) (all []*will) {
 	return all
 }
 
-// setPart has the next wills of a set. The first part of a copy replaces the set, and the last one
-// completes it. Each later will is a last part, too.
-type setPart struct {
+// newWill is the will of a new connection, which its origin sends to the keepers of its shard.
+type newWill struct {
 	origin, position, highest uint64 // They are as in willSet.
-	first, last               bool
-	wills                     []*will
+	will                      *will
 }
 
-func (p *setPart) frame() []byte {
-	b := appendNumbers([]byte{frameWills}, p.origin, p.position, p.highest)
-	return appendWills(appendBool(appendBool(b, p.first), p.last), p.wills)
+// newWillFlags are two bytes of a frameWills that never vary.
+const newWillFlags = "\x00\x01"
+
+func (n newWill) frame() []byte {
+	b := appendNumbers([]byte{frameWills}, n.origin, n.position, n.highest)
+	return appendWills(append(b, newWillFlags...), []*will{n.will})
+}
+
+func readNewWill(d *wire.Decoder) newWill {
+	n := newWill{origin: d.Uint(), position: d.Uint(), highest: d.Uint()}
+	flags, wills := d.Bytes(uint64(len(newWillFlags))), readWills(d)
+	if string(flags) != newWillFlags || len(wills) != 1 {
+		d.Bad = true
+		return n
+	}
+	n.will = wills[0]
+	return n
 }
 
 // shardPart has some wills of one shard of a set. The parts of a shard follow each other at once.
@@ -111,8 +123,8 @@ func shardsFrame(kind byte, shards *store.ShardSet) []byte {
 	return wire.AppendShards([]byte{kind}, shards)
 }
 
-func copiedFrame(origin, highest uint64, last bool) []byte {
-	return appendBool(appendNumbers([]byte{frameCopied}, origin, highest), last)
+func copiedFrame(origin, number uint64) []byte {
+	return append(appendNumbers([]byte{frameCopied}, origin, number), 1)
 }
 
 func discardFrame(shard byte, number, position uint64) []byte {

@@ -18,8 +18,8 @@ func willFrames(m *store.Message) [][]byte {
 		origin: 9, shard: 7, shardVersion: shardVersion{400, 301}, last: true, wills: all,
 	}
 	return [][]byte{
-		(&setPart{origin: 9, position: 400, highest: 301, last: true, wills: all}).frame(),
-		copiedFrame(9, 301, true), discardFrame(7, 300, 401), positionFrame(9, 401),
+		newWill{origin: 9, position: 400, highest: 301, will: all[0]}.frame(),
+		copiedFrame(9, 301), discardFrame(7, 300, 401), positionFrame(9, 401),
 		(&publishRequest{origin: 9, shard: 7, upTo: 301, wills: all}).frame(),
 		entryFrame(7, &ledgerEntry{
 			origin: 9, upTo: 2, numbers: map[uint64]time.Time{300: now, 4: now},

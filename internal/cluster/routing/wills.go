@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -108,13 +107,6 @@ func newWills(v *view, cs *claims, o *outbound, as *announcements, options Optio
 	return ws
 }
 
-// SharesWills reports whether all nodes have the level at which they keep each other's wills.
-func (n *Node) SharesWills() bool {
-	n.view.mu.RLock()
-	defer n.view.mu.RUnlock()
-	return n.view.supports(clusterlevel.SharedWills)
-}
-
 // Publishing says that a will of a client is on its way, and makes the client's next connection
 // wait until done is called.
 func (n *Node) Publishing(id string) (done func()) {
@@ -123,21 +115,19 @@ func (n *Node) Publishing(id string) (done func()) {
 }
 
 // EndWill is called when a connection with a will has ended. It queues m for the owner of the
-// client's shard to publish, or discards the will if m is nil. If kept is false, the cluster's
-// level is too low for that, and the broker must publish m itself. After an error nobody does.
-func (n *Node) EndWill(key string, claim uint64, m *store.Message) (kept bool, err error) {
+// client's shard to publish, or discards the will if m is nil. After an error nobody publishes it.
+func (n *Node) EndWill(key string, claim uint64, m *store.Message) (err error) {
 	n.wills.locked(func() {
-		kept = n.view.supports(clusterlevel.SharedWills)
 		switch w := n.wills.findOwn(key, claim); {
 		case w == nil: // It is published already, or never will be.
-		case m == nil || !kept:
+		case m == nil:
 			// This also removes the copies at other nodes.
 			n.wills.discard(w)
 		default:
 			err = n.wills.queueEnded(w, m)
 		}
 	})
-	return kept, err
+	return err
 }
 
 // EndWills closes the connections whose wills this node keeps, and waits until these are published,
@@ -307,7 +297,7 @@ func (ws *wills) queueEnded(w *will, m *store.Message) error {
 	ws.outbound.nested(func() { w.own.lastSequence = ws.outbound.lastSequence })
 	ws.endedBytes[shard] += w.size()
 	ws.ended = append(ws.ended, w)
-	ws.submitEnded(now)
+	ws.submitEnded()
 	return nil
 }
 
@@ -340,11 +330,8 @@ func (ws *wills) isOutdatedWill(p *broker.Parcel) (outdated bool) {
 // submitEnded begins to publish the wills of the connections that have ended. They must not
 // overtake their clients' messages at QoS 0, which get no replies. So it first waits until all
 // nodes have acknowledged a barrier, for one group of wills at a time.
-func (ws *wills) submitEnded(now time.Time) {
-	// At earlier levels, a node that was cut off first waits to hear which clients have connected
-	// elsewhere.
-	if ws.announcing || len(ws.ended) == 0 ||
-		ws.view.order.delaysWills() && now.Sub(ws.lastIsolated) < ws.view.timeouts.lostNode {
+func (ws *wills) submitEnded() {
+	if ws.announcing || len(ws.ended) == 0 {
 		return
 	}
 	ended := ws.ended
@@ -375,12 +362,11 @@ func (ws *wills) submitAnnounced(ended []*will) {
 			ws.own.submit(w)
 		}
 	}
-	now := time.Now()
-	ws.requestDue(ws.own, now)
+	ws.requestDue(ws.own, time.Now())
 	// submitEnded may begin the next round.
 	ws.announcing = false
 	if more { // Those that only went back into the queue wait for the next tick.
-		ws.submitEnded(now)
+		ws.submitEnded()
 	}
 }
 
@@ -423,13 +409,9 @@ func (ws *wills) tick(now time.Time) {
 	}
 	// Retire the recent connections of which all nodes have heard.
 	ws.recent.expire(ws.view, now)
-	// This does something only for a link that came up while the level was too low for copies.
-	for to, r := range ws.replicas {
-		ws.beginCopies(to, r)
-	}
 	// Choose the nodes that keep copies anew if that is needed, and send them what they lack.
-	ws.view.copies.update()
-	ws.submitEnded(now)
+	ws.updateKeepers()
+	ws.submitEnded()
 	// The held wills are those that an earlier run of this node has left.
 	ws.requestHeld(now)
 	for _, s := range ws.sets {
@@ -439,11 +421,13 @@ func (ws *wills) tick(now time.Time) {
 	}
 }
 
-// linkUp is called for a new link to another node.
+// linkUp starts to copy wills over a new link to another node. The cluster's time and the recent
+// connections come first, by which that node recognizes outdated wills.
 func (ws *wills) linkUp(to uint64) {
-	ws.replicas[to] = new(willReplica)
-	ws.beginCopies(to, ws.replicas[to])
-	ws.view.copies.update()
+	ws.replicas[to] = &willReplica{orphans: ws.orphanedShards()}
+	ws.view.send(to, ws.view.clock.frame())
+	ws.recent.send(ws.view, to)
+	ws.updateKeepers()
 }
 
 func (ws *wills) linkDown(to uint64, now time.Time) {

@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"context"
 	"iter"
-	"math"
 	"slices"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 )
@@ -27,9 +25,9 @@ import (
 type willSet struct {
 	origin  uint64
 	highest uint64 // The set has all wills up to this number that have not ended.
-	// position is how many changes of the origin the set has. It is 0 while a copy is incomplete.
+	// position is how many changes of the origin the set has.
 	position      uint64
-	presentShards store.ShardSet // The set has these shards. At older levels, that is all.
+	presentShards store.ShardSet // The set has these shards.
 	shards        [store.Shards]shardWills
 	needsRequest  store.ShardSet // The owners of these shards must get a request.
 	inflightBytes int            // This is the size of the requests without an answer.
@@ -114,11 +112,6 @@ func (ws *wills) removeSet(s *willSet) {
 // willReplica is a node with a link, which gets copies of the sets here.
 type willReplica struct {
 	keeperState
-	// copying has what is not sent yet of each set, which before clusterlevel.Fleets is sent whole.
-	// It is nil while the cluster's level is too low.
-	copying map[uint64]*wholeSetCopy
-	// awaitsLastPart says that the node has not confirmed the last part of this node's whole set.
-	awaitsLastPart bool
 	// The node has all wills of this one up to this number, of the shards in
 	// keeperState.confirmedShards.
 	confirmedUpTo uint64
@@ -132,18 +125,6 @@ func (r *willReplica) has(w *will) bool {
 
 // partSize is how many bytes of wills a frame has, and one will more.
 func partSize() int { return sizes.Choose("frame of wills", 64<<10, 32) }
-
-// beginCopies starts to copy wills over a link, once, as soon as the level allows it. The cluster's
-// time and the recent connections come first, by which the other node recognizes outdated wills.
-func (ws *wills) beginCopies(to uint64, r *willReplica) {
-	if r.copying != nil || !ws.view.supports(clusterlevel.SharedWills) {
-		return
-	}
-	r.copying = make(map[uint64]*wholeSetCopy)
-	ws.view.send(to, ws.view.clock.frame())
-	ws.recent.send(ws.view, to)
-	ws.view.copies.begin(to, r)
-}
 
 // takeFrameOfWills returns the first wills of a list that fill a frame, and the rest. It skips
 // removed ones.
@@ -164,18 +145,13 @@ func (ws *wills) addOwn(w *will) {
 	s.position++ // It counts all changes, by which copies tell which of them is more recent.
 	w.number = s.highest
 	ws.add(s, w)
-	// last makes a copy take over the position, as after the last part of a whole set.
-	frame := (&setPart{
-		origin: s.origin, last: true, position: s.position, highest: s.highest, wills: []*will{w},
-	}).frame()
+	frame := newWill{origin: s.origin, position: s.position, highest: s.highest, will: w}.frame()
 	shard := store.ShardOf(w.key)
 	// Copies of a shard are compared by changedAt. A node is relieved of the shard only when the
 	// other keepers have confirmed lastAdded.
 	s.shards[shard].changedAt, s.shards[shard].lastAdded = s.position, w.number
 	for to, r := range ws.replicas {
-		if c := r.copying[ws.view.id]; c != nil {
-			c.left = append(c.left, w) // At an earlier level, it follows the rest of the whole set.
-		} else if r.sent.Has(shard) {
+		if r.sent.Has(shard) {
 			ws.view.send(to, frame)
 		}
 	}
@@ -218,8 +194,7 @@ func (ws *wills) awaitCopies(ctx context.Context, w *will, began time.Time) {
 		// owner is nil if it is this node, is unknown, or has no link. w.set is nil if the will was
 		// removed meanwhile.
 		owner := ws.replicas[ws.view.owner(store.ShardOf(w.key))]
-		if !ws.view.supports(clusterlevel.SharedWills) || w.set == nil ||
-			ws.hasEnoughCopies(w) && (late || owner == nil || owner.has(w)) {
+		if w.set == nil || ws.hasEnoughCopies(w) && (late || owner == nil || owner.has(w)) {
 			return true
 		}
 		ws.awaitingCopies[w.number] = w // Each confirmation of a copy then wakes this wait.
@@ -235,32 +210,20 @@ func (ws *wills) hasEnoughCopies(w *will) bool {
 			copies++
 		}
 	}
-	return copies >= ws.view.copies.copiesNeeded(store.ShardOf(w.key)) && ws.view.hasQuorum()
+	return copies >= ws.copiesNeeded(store.ShardOf(w.key)) && ws.view.hasQuorum()
 }
 
-// learnCopied handles a node's confirmation that it has the wills of an origin up to the number
-// highest. If they are this node's, it wakes the clients whose CONNACK waits for that copy. At
-// today's level, each confirmation is of one new will, and has last set.
-func (ws *wills) learnCopied(from, origin, highest uint64, last bool) {
+// learnCopied handles a node's confirmation that it has the new will with a number, and wakes the
+// client whose CONNACK waits for that copy.
+func (ws *wills) learnCopied(from, number uint64) {
 	r := ws.replicas[from]
 	if r == nil {
 		return
 	}
-	if !last { // An earlier level sends a whole set, part by part.
-		ws.copyPart(from, r, origin, false)
-	}
-	// No client here waits for the copy of a lost node's wills.
-	if origin != ws.view.id {
-		return
-	}
-	if r.awaitsLastPart { // The parts of a whole set confirm many wills at once.
-		r.awaitsLastPart = !last
-		ws.wakeAwaitingCopies()
-	} else if w := ws.awaitingCopies[highest]; w != nil {
+	r.confirmedUpTo = number
+	if w := ws.awaitingCopies[number]; w != nil {
 		ws.wake(w.key)
 	}
-	// The woken clients see this, because they first need the lock.
-	r.confirmedUpTo = highest
 }
 
 func (ws *wills) wakeAwaitingCopies() {
@@ -269,39 +232,21 @@ func (ws *wills) wakeAwaitingCopies() {
 	}
 }
 
-// learnPart adds wills to this node's copy of another node's set, and confirms the frame. At
-// today's level, that is one new will from its origin. At earlier ones it may be a part of a whole
-// set, also from a third node that has lost the origin. It ignores wills from another node than the
-// one that feeds the copy.
-func (ws *wills) learnPart(from uint64, p *setPart) {
-	// Even an ignored frame is confirmed, because the sender's next part waits for that.
-	ws.view.send(from, copiedFrame(p.origin, p.highest, p.last))
-	// A first part replaces the copy by an empty one, unless the one here is better.
-	if p.first && !ws.beginWholeCopy(from, p) {
-		return
-	}
-	s := ws.sets[p.origin]
+// learnNewWill adds a will to this node's copy of the sender's set, and confirms the frame.
+func (ws *wills) learnNewWill(from uint64, n newWill) {
+	ws.view.send(from, copiedFrame(n.origin, n.highest))
+	s := ws.sets[n.origin]
+	// Only a copy that the sender's present link feeds follows its changes.
 	if s == nil || s.source != from || s.lost {
 		return
 	}
-	for _, w := range p.wills {
-		// A shard that another node has passed on meanwhile is complete.
-		if shard := &s.shards[store.ShardOf(w.key)]; shard.passedOn.position == 0 {
-			ws.add(s, w)
-			shard.changedAt = p.position
-		}
+	// A shard that another node has passed on meanwhile is complete.
+	if shard := &s.shards[store.ShardOf(n.will.key)]; shard.passedOn.position == 0 {
+		ws.add(s, n.will)
+		shard.changedAt = n.position
 	}
 	// isLost counts the origin's silence from lastHeard.
-	s.highest, s.lastHeard = p.highest, time.Now()
-	if !p.last {
-		return
-	}
-	if s.position == 0 { // This part completes the copy, so all its shards are that recent.
-		for i := range s.shards {
-			s.shards[i].changedAt = p.position
-		}
-	}
-	s.position = p.position
+	s.highest, s.position, s.lastHeard = n.highest, n.position, time.Now()
 }
 
 // learnDiscard removes a will from this node's copy of the sender's set, because its client has
@@ -316,9 +261,7 @@ func (ws *wills) learnDiscard(from uint64, shard byte, number, position uint64) 
 	if w := s.shards[shard].wills[number]; w != nil {
 		ws.remove(w)
 	}
-	if s.position != 0 { // An incomplete copy stays at 0.
-		s.position, s.shards[shard].changedAt = position, position
-	}
+	s.position, s.shards[shard].changedAt = position, position
 }
 
 // isLost reports whether the origin of a set of wills has been silent for so long that this node
@@ -337,7 +280,7 @@ func (ws *wills) isLost(s *willSet, now time.Time) bool {
 	// timeouts.lostNode is three times grace, so several reports can be answered within it.
 	if now.Sub(s.lastCompared) >= ws.view.timeouts.grace/2 {
 		s.lastCompared = now
-		ws.view.broadcast(ws.view.copies.positionFrame(s))
+		ws.view.broadcast(positionsOf(s).frame())
 	}
 	// Time in which this node had no quorum does not count.
 	silence := min(now.Sub(s.lastHeard), now.Sub(ws.lastIsolated))
@@ -355,22 +298,10 @@ func (ws *wills) isLost(s *willSet, now time.Time) bool {
 	return true
 }
 
-// learnPosition handles a node's report of how many changes its copy of a lost origin's wills has.
-// If the copy here is more recent, or the origin is linked here, the answer says so, which keeps
-// that node from publishing them. If the other copy is more recent, this node puts off publishing
-// its own.
-func (ws *wills) learnPosition(from, origin, position uint64) {
-	s, here := ws.sets[origin], uint64(0)
-	switch {
-	case ws.view.links[origin]:
-		// A linked origin is not lost, so this outranks every copy.
-		here = math.MaxUint64
-	case s != nil:
-		here = s.position
-	}
-	if here > position {
-		ws.view.send(from, positionFrame(origin, here))
-	} else if here < position && s != nil {
+// learnOriginLinked handles the objection of a node that still has a link to the origin of a set.
+// The origin is not lost then, so this node puts off publishing its copy.
+func (ws *wills) learnOriginLinked(origin uint64) {
+	if s := ws.sets[origin]; s != nil {
 		// isLost counts the origin's silence from here.
 		s.lastHeard = time.Now()
 	}
@@ -400,11 +331,9 @@ func (ws *wills) requestDue(s *willSet, now time.Time) {
 // call it again.
 func (ws *wills) requestDueInShard(s *willSet, shard byte, now time.Time) {
 	p, owner := &s.shards[shard], ws.view.owner(shard)
-	// A request gets timeouts.grace for its answer. At a level without shared wills, no owner would
-	// understand it.
+	// A request gets timeouts.grace for its answer.
 	if now.Sub(p.requested) < ws.view.timeouts.grace ||
-		now.Sub(p.lastHeard) < ws.view.timeouts.lostNode ||
-		s == ws.own && !ws.view.supports(clusterlevel.SharedWills) {
+		now.Sub(p.lastHeard) < ws.view.timeouts.lostNode {
 		return
 	}
 	// An earlier request without an answer counts as lost.

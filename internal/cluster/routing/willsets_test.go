@@ -5,18 +5,17 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/store"
-	"github.com/uniomq/unio/store/wire"
 )
 
 // withWillOfNode3 returns a node that has the will of the client "dev" of the node 3.
 func withWillOfNode3(t *testing.T, members int) *Node {
-	n := linkedNode(wire.Newest(), members, Options{Grace: time.Hour})
+	n := linkedNode(members, Options{Grace: time.Hour})
 	data := encodeWill(&store.Will{Message: &store.Message{Topic: "t", ClientID: "dev"}})
-	p := &setPart{
-		origin: 3, position: 1, highest: 1, first: true, last: true,
-		wills: []*will{{key: "dev", number: 1, claim: 5, data: data}},
+	for shard := range store.AllShards.All {
+		receive(t, n, 3, (&shardPart{origin: 3, shard: shard, last: true}).frame())
 	}
-	receive(t, n, 3, p.frame())
+	w := &will{key: "dev", number: 1, claim: 5, data: data}
+	receive(t, n, 3, newWill{origin: 3, position: 1, highest: 1, will: w}.frame())
 	return n
 }
 
@@ -57,7 +56,7 @@ func TestOnlyALaterConnectionRemovesAWill(t *testing.T) {
 }
 
 func TestAKeeperStaysUntilTheOthersHaveConfirmedTheLastWill(t *testing.T) {
-	n, shard := linkedNode(wire.Newest(), 4, Options{}), store.ShardOf("dev")
+	n, shard := linkedNode(4, Options{}), store.ShardOf("dev")
 	declare := func(node uint64, shards store.ShardSet) {
 		receive(t, n, node, shardsFrame(frameReplicaOf, &shards), []byte{frameKept})
 	}
@@ -70,8 +69,8 @@ func TestAKeeperStaysUntilTheOthersHaveConfirmedTheLastWill(t *testing.T) {
 		if !n.wills.replicas[4].sent.Has(shard) {
 			t.Fatalf("the shard is taken away before the node %d has its will", node)
 		}
-		receive(t, n, node, copiedFrame(1, 1, true))
-		n.wills.locked(n.view.copies.update)
+		receive(t, n, node, copiedFrame(1, 1))
+		n.wills.locked(n.wills.updateKeepers)
 	}
 	if n.wills.replicas[4].sent.Has(shard) {
 		t.Error("the shard is not taken away")
@@ -81,13 +80,12 @@ func TestAKeeperStaysUntilTheOthersHaveConfirmedTheLastWill(t *testing.T) {
 // withShardOfNode3 returns a node that keeps the will of "dev" of the node 3, and a later one in
 // another shard.
 func withShardOfNode3(t *testing.T) (n *Node, shard byte) {
-	n, shard = linkedNode(wire.Newest(), 4, Options{Grace: time.Hour}), store.ShardOf("dev")
+	n, shard = linkedNode(4, Options{Grace: time.Hour}), store.ShardOf("dev")
 	receive(t, n, 3, (&shardPart{origin: 3, shard: shard, last: true}).frame())
 	for i, key := range []string{"dev", "other"} {
 		number := uint64(i + 1)
-		p := &setPart{origin: 3, position: number, highest: number, last: true}
-		p.wills = []*will{{key: key, number: number}}
-		receive(t, n, 3, p.frame())
+		w := &will{key: key, number: number}
+		receive(t, n, 3, newWill{origin: 3, position: number, highest: number, will: w}.frame())
 	}
 	n.Down(3)
 	return n, shard
@@ -105,16 +103,11 @@ func TestAShardWaitsOnlyForALaterCopyOfItself(t *testing.T) {
 	}
 }
 
-func TestAWholeSetAddsNothingToAShardThatWasPassedOn(t *testing.T) {
-	n, shard := linkedNode(wire.Newest(), 4, Options{Grace: time.Hour}), store.ShardOf("dev")
-	n.Down(3)
-	receive(t, n, 2, (&setPart{origin: 3, position: 1, first: true}).frame())
-	later := &shardPart{origin: 3, shard: shard, shardVersion: shardVersion{2, 1}, last: true}
-	receive(t, n, 4, later.frame())
-	older := &setPart{origin: 3, position: 1, highest: 1, last: true}
-	older.wills = []*will{{key: "dev", number: 1}}
-	receive(t, n, 2, older.frame())
-	if n.wills.byKey["dev"] != nil {
-		t.Error("the older copy has brought back a will")
+// A node of 0.6.0 that has not yet applied the rise to level 7 begins a link with such a frame. The
+// error ends the link, and the next one begins as it should.
+func TestAWholeSetOfWillsIsRefused(t *testing.T) {
+	firstAndLast := append(appendNumbers([]byte{frameWills}, 2, 0, 0), 1, 1)
+	if sender().Receive(2, firstAndLast) == nil {
+		t.Error("the frame is accepted")
 	}
 }

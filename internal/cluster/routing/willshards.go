@@ -25,20 +25,18 @@ type shardVersion struct {
 }
 
 // versionOf returns how recent this copy of a set is for one shard. It is zero if the copy does not
-// have the shard, and its position is 0 while the copy is incomplete.
+// have the shard.
 func (s *willSet) versionOf(shard byte) shardVersion {
 	switch passedOn := s.shards[shard].passedOn; {
 	case !s.presentShards.Has(shard):
 		return shardVersion{}
 	case passedOn.position != 0: // A third node has sent the shard, with its own version.
 		return passedOn
-	case s.position == 0:
-		return shardVersion{highest: s.highest}
 	}
 	return shardVersion{s.shards[shard].changedAt, s.highest}
 }
 
-// isPending reports whether the set has a complete copy of a shard that the ledger may lack.
+// isPending reports whether the set has a shard with changes that the ledger may lack.
 func (s *willSet) isPending(shard byte) bool {
 	return s.versionOf(shard).position != 0 && (!s.lost || s.needsRequest.Has(shard))
 }

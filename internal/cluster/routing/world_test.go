@@ -17,6 +17,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/cluster/replica"
 	"github.com/uniomq/unio/internal/cluster/routing"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/testkit/memnet"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/store"
@@ -25,7 +26,6 @@ import (
 
 var (
 	seeds = flag.Uint64("seeds", 0, "number of simulations, each with another seed; 0: a few")
-	level = flag.Int("level", 6, "the level of the cluster")
 	first = flag.Uint64("first", 0, "the first seed")
 
 	defaultSeeds = testenv.Sample[uint64](1, 6)
@@ -119,7 +119,6 @@ func (m *machine) boot() {
 			return nil
 		},
 	})
-	p.node.SetLevel(*level)
 	if w.partitions {
 		p.node.SetRetainedCache(0)
 	}
@@ -162,7 +161,7 @@ func (m *machine) replicas() (here store.ShardSet, count int) {
 func (m *machine) openReplica(at *port) *replica.Replica {
 	var founders []replica.Member
 	if m.number == 1 { // the others join
-		founders = []replica.Member{{ID: 1}}
+		founders = []replica.Member{{ID: 1, Level: clusterlevel.Oldest}}
 	}
 	m.mu.Lock()
 	m.documents = make(map[string]replica.Document)
@@ -314,7 +313,7 @@ func (w *world) letIn() {
 	first := w.nodes[0].p.replica
 	for len(first.Members()) < len(w.nodes) {
 		for _, m := range w.nodes {
-			if err := first.Set(replica.Member{ID: m.number}); err != nil {
+			if err := first.Set(replica.Member{ID: m.number, Level: clusterlevel.Oldest}); err != nil {
 				w.t.Fatal(err)
 			}
 		}

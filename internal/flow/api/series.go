@@ -32,11 +32,6 @@ func (s *routes) addSeriesPage(a *admin.API) {
 		func(_ context.Context, in scrape) ([]prometheus.Family, error) {
 			return s.Flows.Series(in.Tenant, in.Scraper), nil
 		})
-	// No node asks this question, but the protocol of release 0.6.0 has it.
-	fanout.Add(s.Nodes, "flow-series",
-		func(_ context.Context, tenant string) ([]prometheus.Family, error) {
-			return s.Flows.Series(tenant, ""), nil
-		})
 	page.slots.SetLimits(0, 1)
 	a.HandleForTenants("GET /metrics/flows", accounts.ReadPayloads, page)
 }

@@ -184,9 +184,7 @@ func (k *loginCheck) checkDisplacement(v *history.Visit) {
 	switch {
 	case !hasOwnID(v):
 		k.count("a device with the id of another user")
-		if k.couldNotAsk(v) {
-			k.waive("the id of a device in a disturbed cluster at an older level")
-		} else if v.Accepted() && stored != nil {
+		if v.Accepted() && stored != nil {
 			k.object(displaced, v.Answered, loginCase{visit: stored, rival: v},
 				"the device %s has got the id of the stored session of %s", v.User, stored.User)
 		}
@@ -195,16 +193,10 @@ func (k *loginCheck) checkDisplacement(v *history.Visit) {
 			"the session of %s is gone", v.User)
 	case stored == nil && k.racesDevice(v):
 		k.count("a login that races that of a device")
-	case v.Reason == mqtt.SessionTakenOver && rival != nil && !k.couldNotAsk(rival):
+	case v.Reason == mqtt.SessionTakenOver && rival != nil:
 		k.object(displaced, v.Ended, loginCase{visit: v, rival: rival},
 			"the connection of %s was closed as taken over", v.User)
 	}
-}
-
-// couldNotAsk reports whether a device has connected to a disturbed cluster below the newest level.
-// A node without a quorum then cannot ask whose the id is.
-func (tl *timeline) couldNotAsk(device *history.Visit) bool {
-	return tl.setup.Level != 0 && !tl.calm(0, device.Sent, device.Answered)
 }
 
 // racesDevice reports whether a user's CONNECT was under way together with that of an

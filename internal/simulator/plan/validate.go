@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store/wire"
 	"github.com/uniomq/unio/topic"
 )
@@ -67,8 +68,8 @@ func (s *Setup) validate() error {
 		return errors.New("latency, sync_time, webhook_time, preemption: expected no negative time")
 	case min(s.MaxQueued, s.MaxInflight) < 0:
 		return errors.New("max_queued and max_inflight: expected no negative number")
-	case s.Level < 0 || s.Level > wire.Newest():
-		return fmt.Errorf("level: expected one up to %d", wire.Newest())
+	case s.Level != 0 && s.Level < clusterlevel.Oldest || s.Level > wire.Newest():
+		return fmt.Errorf("level: expected one from %d to %d", clusterlevel.Oldest, wire.Newest())
 	case len(s.Bridge) > 0 && len(s.Sites) < 2:
 		return errors.New("bridge: expected two sites")
 	}

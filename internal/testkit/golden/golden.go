@@ -42,7 +42,7 @@ func Read(t *testing.T, name string, now []byte) []byte {
 func Lines(t *testing.T, name string, now []string) []string {
 	t.Helper()
 	for level := 1; level < wire.Newest(); level++ {
-		// a name may begin at a later level
+		// Only what is stored has files below clusterlevel.Oldest, and a name may begin later.
 		data, _ := os.ReadFile(fmt.Sprintf("testdata/%s-level%d.txt", name, level))
 		for line := range strings.Lines(string(data)) {
 			if line = strings.TrimSuffix(line, "\n"); !slices.Contains(now, line) {

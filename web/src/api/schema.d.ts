@@ -4424,7 +4424,7 @@ export interface components {
             /** @description only for the node that answered */
             cluster?: components["schemas"]["ClusterHealth"];
             /**
-             * @description only a node that is serving is ready; missing for a lost node, before cluster level 5 and without a cluster
+             * @description only a node that is serving is ready; missing for a lost node, and without a cluster
              * @enum {string}
              */
             cluster_state?: "joining" | "copying" | "serving" | "without_quorum" | "stalled" | "draining" | "removed";
