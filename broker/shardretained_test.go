@@ -9,8 +9,10 @@ import (
 
 type silentCluster struct{ Cluster }
 
-func (silentCluster) Gained(byte, uint64) {}
-func (silentCluster) Lost(byte)           {}
+func (silentCluster) Gained(byte, uint64)         {}
+func (silentCluster) Lost(byte)                   {}
+func (silentCluster) Gaining(byte)                {}
+func (silentCluster) OnSuspend(func(error, bool)) {}
 
 func TestTheLastOwnerDoesNotUndoTheRetainedMessagesOfAGainedShard(t *testing.T) {
 	t.Parallel()
