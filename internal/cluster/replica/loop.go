@@ -96,7 +96,8 @@ func (r *Replica) maintain(g *group) {
 		return
 	}
 	r.trimLater(g)
-	if r.members.awaitsUpgrade() {
+	// A member that has just joined must get into the meta group, or it could not raise its level.
+	if r.members.awaitsUpgrade() && g.number != metaGroup {
 		return
 	}
 	if g.leads() {

@@ -17,9 +17,10 @@ func TestBelowTheOldestLevelOnlyTheMembersChange(t *testing.T) {
 		ms.start(t, 2)
 		<-time.After(5 * time.Second)
 		first, second := ms.all[0], ms.all[1]
-		if len(first.Members()) != 2 || first.Leads() != 0 || second.Copies() != 0 {
-			t.Fatalf("of %d members, the first owns %d groups, and the second has %d",
-				len(first.Members()), first.Leads(), second.Copies())
+		// A vote in the meta group alone counts as one copy.
+		if len(second.Members()) != 2 || first.Leads() != 0 || second.Copies() != 1 {
+			t.Fatalf("the second node knows %d members, the first owns %d groups, and the second "+
+				"has %d", len(second.Members()), first.Leads(), second.Copies())
 		}
 		ms.set(t, replica.Member{ID: 1, Level: clusterlevel.Oldest})
 		ms.set(t, replica.Member{ID: 2, Level: clusterlevel.Oldest})
