@@ -137,8 +137,8 @@ func fillFlows(t *testing.T, n *node, _ *version) check {
 	web := new(target)
 	server := httptest.NewServer(web)
 	t.Cleanup(server.Close)
-	connector := object{"type": "http", "url": server.URL, "token": "secret"}
-	ask[any](t, n, "PUT", "/connectors/web", connector)
+	ask[any](t, n, "PUT", "/connectors/web",
+		object{"type": "http", "url": server.URL, "token": "secret"})
 	for _, name := range []string{"waiting", "rejected"} {
 		ask[any](t, n, "PUT", "/flows/"+name, object{
 			"sql":     fmt.Sprintf(`SELECT payload.n AS n, clientid FROM "flow/%s"`, name),
@@ -159,10 +159,6 @@ func fillFlows(t *testing.T, n *node, _ *version) check {
 
 	return func(t *testing.T, n *node, _ *version) {
 		web.results()
-		if n.wentBack { // as docs/upgrade.md says
-			ask[any](t, n, "PUT", "/connectors/web", connector)
-			awaitFlows(t, n)
-		}
 		expectItems(t, deadLetters(t, n, 3), letters)
 		measure(t, n, "waiting", 3)
 		var want []string

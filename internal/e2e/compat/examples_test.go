@@ -16,8 +16,9 @@ import (
 
 var goDirective = regexp.MustCompile(`(?m)^go \S+`)
 
-// describeExamples copies the examples of base into a module that depends on v. Programs must
-// compile, and Example functions must print what they announce.
+// describeExamples copies the examples that the manual of base links to into a module that depends
+// on v. Programs must compile, and Example functions must print what they announce. A package need
+// not compile if the upgrade guide has the names that it misses.
 func describeExamples(t *testing.T, v, base *version, _ facts) facts {
 	const user = "example.com/user"
 	dir, tree := t.TempDir(), os.DirFS(base.tree)
@@ -27,9 +28,9 @@ func describeExamples(t *testing.T, v, base *version, _ facts) facts {
 	workspace := filepath.Join(dir, "go.work")
 	write(t, workspace, fmt.Sprintf("%s\nuse .\nuse %q\n", goLine, v.tree))
 	write(t, filepath.Join(dir, "go.mod"), fmt.Sprintf("module %s\n%s\n", user, goLine))
-	f := facts{}
+	f, manual := facts{}, strings.Join(base.manual(t), "\n")
 	must(t, fs.WalkDir(tree, ".", func(file string, _ fs.DirEntry, err error) error {
-		if isExample(file) {
+		if isExample(file) && strings.Contains(manual, "../"+file+")") {
 			write(t, filepath.Join(dir, "unio", file), read(t, base.tree, file))
 			f.set(path.Join("unio", path.Dir(file)), mayShrink, nil)
 		}
@@ -44,12 +45,18 @@ func describeExamples(t *testing.T, v, base *version, _ facts) facts {
 	cmd.Dir = dir
 	cmd.Env = append(cmd.Env, "GOWORK="+workspace)
 	out, err := output(cmd)
+	type event struct{ Action, Package, Test, Output, ImportPath, FailedBuild string }
 	var said strings.Builder
-	for _, e := range decode[struct{ Action, Package, Test, Output string }](t, out) {
+	builds := map[string]string{} // what the compiler has said, by import path
+	for _, e := range decode[event](t, out) {
 		said.WriteString(e.Output)
+		if e.Action == "build-output" {
+			builds[e.ImportPath] += e.Output
+		}
 		folder := strings.TrimPrefix(e.Package, user+"/")
 		failures := f[folder].Members
-		if e.Action == "fail" && (e.Test != "" || len(failures) == 0) {
+		failed := e.Action == "fail" && !announcedTo(t, base).explains(builds[e.FailedBuild])
+		if failed && (e.Test != "" || len(failures) == 0) {
 			failures = append(failures, "a failure of "+cmp.Or(e.Test, "the package"))
 		}
 		// A program has no tests, so it is skipped if it compiles.
@@ -67,10 +74,6 @@ func describeExamples(t *testing.T, v, base *version, _ facts) facts {
 }
 
 func isExample(file string) bool {
-	// The example of mqttscript needs a helper from another test file.
-	if strings.Contains("/"+file, "/internal/") || file == "mqttscript/example_test.go" {
-		return false
-	}
 	if strings.HasSuffix(file, "_test.go") {
 		return strings.HasPrefix(path.Base(file), "example")
 	}

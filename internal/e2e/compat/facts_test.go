@@ -45,6 +45,9 @@ func (f facts) set(subject string, r rule, members []string) {
 	f[subject] = fact{Rule: r, Members: slices.Sorted(slices.Values(members))}
 }
 
+// isGone is the change of a subject that a later version lacks.
+const isGone = "is gone"
+
 // differences returns a sorted line for each fact that does not hold in a later version. What
 // belongs to a subject that is gone gets no line.
 func (f facts) differences(later facts) (lines []string) {
@@ -58,7 +61,7 @@ func (f facts) differences(later facts) (lines []string) {
 			return strings.HasPrefix(subject, owner+".") || strings.HasPrefix(subject, owner+" ")
 		}) {
 			gone = append(gone, subject)
-			lines = append(lines, subject+": is gone")
+			lines = append(lines, subject+": "+isGone)
 		}
 	}
 	return lines

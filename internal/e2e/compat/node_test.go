@@ -28,7 +28,8 @@ type node struct {
 	dir, conf           string
 	addr, admin, socket servertest.Addr // for MQTT, and for operators
 	volatile            bool            // without persistence
-	wentBack            bool            // a later version has encrypted the connectors
+	logins              servertest.Addr // for the users of a load, after prepareTraffic
+	member              string          // its address in a cluster
 	sections            []section
 	process             *testenv.Process
 }
@@ -117,6 +118,21 @@ func (n *node) start(t *testing.T, v *version) {
 	t.Helper()
 	n.launch(t, v)
 	n.process.Await(running)
+}
+
+// expectRefusedStart checks that a version does not run on the node's data, and that its error has
+// a word.
+func (n *node) expectRefusedStart(t *testing.T, v *version, word string) {
+	t.Helper()
+	n.launch(t, v)
+	if _, err := n.process.Find(running); err == nil {
+		t.Fatalf("%s runs on the data", v.name)
+	}
+	status, said := n.process.Status(), n.process.Text()
+	isExplained := regexp.MustCompile("Error.*" + word).MatchString(said)
+	if status == 0 || !isExplained || strings.Contains(said, "panic") {
+		t.Fatalf("%s does not refuse the %s of the data:\n%s", v.name, word, said)
+	}
 }
 
 // stop ends the broker with SIGTERM.

@@ -24,8 +24,8 @@ import (
 func main() { json.NewEncoder(os.Stdout).Encode(config.Options()) }
 `
 
-// options returns the options of a version. The numbers of kinds, scopes and states mean the same
-// in all versions: they are part of the Go API.
+// options returns the options of a version. It relies on config.Option having the same fields, and
+// the same numbers for kinds, scopes and states, in all versions.
 func (v *version) options(t *testing.T) []config.Option {
 	t.Helper()
 	if v == current() {

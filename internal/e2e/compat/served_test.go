@@ -15,7 +15,7 @@ import (
 )
 
 // describeServed describes what a running broker offers over HTTP and on its own topics.
-func describeServed(t *testing.T, v, base *version, known facts) facts {
+func describeServed(t *testing.T, v, _ *version, known facts) facts {
 	n, web := newNode(t), freeAddr(t)
 	users, rules := filepath.Join(n.dir, "users"), filepath.Join(n.dir, "rules")
 	write(t, users, "ann:"+servertest.SecretHash+"\n")
@@ -40,9 +40,7 @@ func describeServed(t *testing.T, v, base *version, known facts) facts {
 		describeJSON(f, "$CONTROL "+name,
 			control(t, connect(t, n.addr, visitor()), "broker", object{"command": name}))
 	}
-	if base.has(t, "admin_listener") {
-		describeAdmin(t, f, n)
-	}
+	describeAdmin(t, f, n)
 	n.stop(t)
 	return f
 }

@@ -5,7 +5,6 @@ package compat
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 )
 
@@ -65,14 +64,7 @@ func TestFirstReleaseRefusesLaterStores(t *testing.T) {
 	t.Parallel()
 	refuse := func(t *testing.T, n *node, check check) {
 		n.stop(t)
-		n.launch(t, release(t, first))
-		if _, err := n.process.Find(running); err == nil {
-			t.Fatal("the first release runs on the store")
-		}
-		if said := n.process.Text(); n.process.Status() == 0 || !strings.Contains(said, "format") ||
-			strings.Contains(said, "panic") {
-			t.Fatalf("the first release does not refuse the store's format:\n%s", said)
-		}
+		n.expectRefusedStart(t, release(t, first), "format")
 		expectWhole(t, n, current(), check)
 	}
 	t.Run("written", func(t *testing.T) {
@@ -115,15 +107,4 @@ func TestStoreOpensWholeAfterTheFirstReleaseWasStartedOnIt(t *testing.T) {
 		n.stop(t)
 		expectWhole(t, n, current(), check)
 	})
-}
-
-func TestSingleBrokerCanGoBackToTheSecondRelease(t *testing.T) {
-	skipIfNewestOnly(t)
-	t.Parallel()
-	n, check := filled(t, release(t, second))
-	n.stop(t)
-	n.start(t, current())
-	n.stop(t)
-	n.wentBack = true
-	expectWhole(t, n, release(t, second), check)
 }

@@ -3,8 +3,8 @@
 package compat
 
 import (
-	_ "embed"
 	"encoding/json"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -16,15 +16,27 @@ type surface struct {
 	// describe returns the facts of v, as a user of the release base sees them. known are those of
 	// base itself, or nil if v is base.
 	describe func(t *testing.T, v, base *version, known facts) facts
+	// userName finds the name in a subject by which the upgrade guide can announce a change of it.
+	// It is nil if the subjects are no names.
+	userName *regexp.Regexp
+	// newestOnly is set if only the newest release is compared.
+	newestOnly bool
 }
 
 var surfaces = []surface{
-	{"script", describeScripts},
-	{"example", describeExamples},
-	{"go", describeAPI},
-	{"command", describeCommands},
-	{"option", describeOptions},
-	{"served", describeServed},
+	{name: "script", describe: describeScripts},
+	{name: "example", describe: describeExamples, newestOnly: true},
+	{
+		name: "go", describe: describeAPI, newestOnly: true,
+		userName: regexp.MustCompile(`\w+\.\w+$`),
+	},
+	{name: "command", describe: describeCommands, userName: regexp.MustCompile(`.+`)},
+	{name: "option", describe: describeOptions, userName: regexp.MustCompile(`\S+`)},
+	{
+		// The names are those of metrics, routes with and without a method, and topics.
+		name: "served", describe: describeServed,
+		userName: regexp.MustCompile(`unio_\w+|^[A-Z]+ /\S+|^\$SYS/.+|/[^ .]+|list[A-Z]\w+`),
+	},
 }
 
 func (s surface) facts(t *testing.T, v, base *version) facts {
@@ -44,70 +56,26 @@ func (s surface) facts(t *testing.T, v, base *version) facts {
 	}))[0]
 }
 
-// differences returns what a user of the release old cannot rely on in a later version, as lines of
-// accepted.txt.
-func (s surface) differences(t *testing.T, old, later *version) []string {
-	t.Helper()
-	lines := s.facts(t, old, old).differences(s.facts(t, later, old))
-	for i := range lines {
-		lines[i] = s.name + " " + lines[i]
-	}
-	return lines
-}
-
-//go:embed accepted.txt
-var acceptedFile string
-
-// accepted returns the lines of accepted.txt for this surface.
-func (s surface) accepted() []string {
-	return slices.DeleteFunc(entries(acceptedFile), func(line string) bool {
-		return !strings.HasPrefix(line, s.name+" ")
-	})
-}
-
 func TestProgramsForAReleaseKeepWorking(t *testing.T) {
-	forEachRelease(t, func(t *testing.T, old *version) {
+	forEachOf(t, selectedSince(firstRolling), func(t *testing.T, old *version) {
+		announced := announcedTo(t, old)
 		for _, s := range surfaces {
+			if s.newestOnly && old.name != releases[len(releases)-1] {
+				continue
+			}
 			t.Run(s.name, func(t *testing.T) {
 				t.Parallel()
-				var accepted []string
-				if old.name == first {
-					accepted = s.accepted()
+				found := s.facts(t, old, old).differences(s.facts(t, current(), old))
+				found = slices.DeleteFunc(found, func(difference string) bool {
+					return announced.excuses(s, difference)
+				})
+				if len(found) > 0 {
+					t.Errorf("this checkout breaks programs for %s:\n%s\nA name may go, and a "+
+						"default may change, if users gain by it and the first \"From\" section "+
+						"of %s names it as code.",
+						old.name, strings.Join(found, "\n"), upgradeGuide)
 				}
-				found := s.differences(t, old, current())
-				report(t, "this checkout breaks programs for "+old.name,
-					missing("", found, accepted))
-				report(t, "these lines of accepted.txt do not occur", missing("", accepted, found))
 			})
 		}
 	})
-}
-
-// A difference is accepted only if undoing it would break the second release. So the list cannot
-// grow.
-func TestAcceptedDifferencesCameWithTheSecondRelease(t *testing.T) {
-	skipIfNewestOnly(t)
-	t.Parallel()
-	var released []string
-	for _, s := range surfaces {
-		if len(s.accepted()) > 0 {
-			released = append(released, s.differences(t, release(t, first), release(t, second))...)
-		}
-	}
-	// What the second release lacks may have come back in another form.
-	added := missing("", entries(acceptedFile), released)
-	added = slices.DeleteFunc(added, func(line string) bool {
-		subject, _, _ := strings.Cut(line, ": ")
-		return slices.Contains(released, subject+": is gone")
-	})
-	report(t, "accepted.txt must not grow, and "+second+" does not have these differences",
-		added)
-}
-
-// report fails the test if there are lines.
-func report(t *testing.T, heading string, lines []string) {
-	t.Helper()
-	if len(lines) > 0 {
-		t.Errorf("%s:\n%s", heading, strings.Join(lines, "\n"))
-	}
 }

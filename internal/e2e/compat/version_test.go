@@ -55,8 +55,13 @@ func parseReleases(list string) (numbers []string, commits map[string]string) {
 	return numbers, commits
 }
 
-// The first two releases. Some tests are about what went wrong between them.
-const first, second = "0.1.0", "0.2.0"
+const (
+	first  = "0.1.0"
+	second = "0.2.0" // the first release with clusters
+	// firstRolling is the first release whose clusters upgrade node by node, and whose programs are
+	// tried. Of earlier releases only the stored data is.
+	firstRolling = "0.6.0"
+)
 
 var newestOnly = flag.Bool("newest", false,
 	"try only the newest release, and do not install the last commit")
@@ -67,6 +72,18 @@ func selectedReleases() []string {
 		return releases[len(releases)-1:]
 	}
 	return releases
+}
+
+// selectedSince returns those of selectedReleases that are not older than a release.
+func selectedSince(number string) []string {
+	return slices.DeleteFunc(slices.Clone(selectedReleases()), func(other string) bool {
+		return slices.Index(releases, other) < slices.Index(releases, number)
+	})
+}
+
+// selectedBetween is like selectedSince, but ends before the release end.
+func selectedBetween(number, end string) []string {
+	return missing("", selectedSince(number), selectedSince(end))
 }
 
 // skipIfNewestOnly skips a test that builds more than the newest release.
@@ -103,8 +120,16 @@ var current = sync.OnceValue(func() *version {
 
 // forEachRelease runs a parallel subtest for each selected release.
 func forEachRelease(t *testing.T, test func(t *testing.T, old *version)) {
+	forEachOf(t, selectedReleases(), test)
+}
+
+// forEachOf runs a parallel subtest for each of some releases.
+func forEachOf(t *testing.T, numbers []string, test func(t *testing.T, old *version)) {
+	if len(numbers) == 0 {
+		t.Skip("-newest selects none of this test's releases")
+	}
 	t.Parallel()
-	for _, number := range selectedReleases() {
+	for _, number := range numbers {
 		t.Run(number, func(t *testing.T) {
 			t.Parallel()
 			test(t, release(t, number))
