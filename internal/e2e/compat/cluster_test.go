@@ -4,51 +4,177 @@ package compat
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/uniomq/unio/internal/testkit/nodetest"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
-// cluster is three nodes, and sessions that witness what is published while nodes are replaced.
-type cluster struct {
-	old       *version
-	nodes     []*node
-	witnesses []string
-}
+// These are the pauses between two messages of a publisher. With the short one, most publishers are
+// in the middle of an exchange at any time.
+const (
+	shortPause = time.Millisecond
+	longPause  = 100 * time.Millisecond
+)
 
 func TestClusterUpgradesNodeByNode(t *testing.T) {
-	t.Parallel()
-	for _, number := range selectedReleases() {
-		if number == first { // it has no clusters
-			continue
+	forEachCluster(t, selectedSince(firstRolling), func(t *testing.T, c *cluster) {
+		tr := startTraffic(t, c, longPause)
+		replace := func(i int, v *version) {
+			t.Logf("node %d changes to %s", i, v.name)
+			c.nodes[i].stop(t)
+			tr.use(c.without(i)...)
+			tr.advance(2)
+			c.nodes[i].start(t, v)
+			tr.use(c.nodes...)
+			c.settle(t)
+			tr.advance(2)
 		}
-		t.Run(number, func(t *testing.T) {
-			t.Parallel()
-			old := release(t, number)
-			c, check := startCluster(t, old)
-			// A node can go back while another one is old, so nothing has been converted.
-			c.replace(t, 2, current())
-			c.replace(t, 2, old)
-			readsSealed := old.has(t, "flow_key_file")
-			for _, i := range []int{2, 1, 0} {
-				if i == 0 && !readsSealed && c.sealed() > 0 {
-					t.Error("connectors are encrypted while a node cannot read that")
-				}
-				c.replace(t, i, current())
-			}
-			check(t, c.nodes[1], current()) // not the node that was given the data
-			testenv.Until(t, "the connectors are encrypted on all nodes",
-				func() bool { return c.sealed() == len(c.nodes) })
-		})
-	}
+		was, _ := c.nodes[0].levels(t)
+		replace(2, current())
+		replace(1, current())
+		if level, _ := c.nodes[1].levels(t); level != was {
+			t.Fatalf("the level has risen from %d to %d beside an old node", was, level)
+		}
+		replace(1, c.old) // It can go back, so nothing has been converted.
+		replace(1, current())
+		replace(0, current())
+
+		_, newest := c.nodes[0].levels(t)
+		for _, n := range c.nodes {
+			testenv.Until(t, "the level rises", func() bool {
+				level, _ := n.levels(t)
+				return level == newest
+			})
+		}
+		if newest > was { // Just after a release, the checkout may have no new level yet.
+			t.Logf("%s must refuse level %d", c.old.name, newest)
+			c.nodes[0].stop(t)
+			c.nodes[0].expectRefusedStart(t, c.old, "level")
+			c.nodes[0].start(t, current())
+			c.settle(t)
+		}
+		c.expectWhole(t, tr, current())
+	})
 }
 
-// startCluster returns a cluster of a release with data, and the check of the data.
-func startCluster(t *testing.T, old *version) (*cluster, check) {
+func TestClusterUpgradesAfterAllNodesWereKilled(t *testing.T) {
+	forEachCluster(t, selectedBetween(second, firstRolling), func(t *testing.T, c *cluster) {
+		tr := startTraffic(t, c, shortPause)
+		tr.advance(5)
+		c.kill()
+		for _, n := range c.nodes {
+			n.launch(t, current())
+		}
+		for _, n := range c.nodes {
+			n.process.Await(running)
+		}
+		c.expectWhole(t, tr, current())
+		testenv.Until(t, "the connectors are encrypted on all nodes", c.isSealed)
+	})
+}
+
+// The node that never returns is the seed of the others, and was given the data.
+func TestClusterUpgradesWithoutANodeThatNeverReturns(t *testing.T) {
+	forEachCluster(t, selectedBetween(second, firstRolling), func(t *testing.T, c *cluster) {
+		tr := startTraffic(t, c, shortPause)
+		tr.advance(5)
+		c.kill()
+		dead := c.nodes[0]
+		c.nodes = c.without(0)
+		tr.use(c.nodes...)
+		for _, n := range c.nodes {
+			n.launch(t, current())
+		}
+		for _, n := range c.nodes {
+			n.expectWaiting(t, dead)
+		}
+		testenv.Eventually(t, func() error { // It fails until the two have elected a leader.
+			_, err := output(c.nodes[0].operate(current(), "cluster", "remove", dead.member))
+			return err
+		})
+		for _, n := range c.nodes {
+			n.process.Await(running)
+		}
+		c.expectWhole(t, tr, current())
+	})
+}
+
+// The writers pause while nodes stop and start, because releases up to 0.4.0 can lose a message
+// that arrives while shards move.
+func TestRollingUpgradeOfAnEarlyReleaseCanBeTakenBack(t *testing.T) {
+	forEachCluster(t, selectedBetween(second, firstRolling), func(t *testing.T, c *cluster) {
+		tr := startTraffic(t, c, longPause)
+		upgrade := func(n *node) {
+			n.stop(t)
+			n.launch(t, current())
+		}
+		goBack := func(nodes ...*node) {
+			for _, n := range nodes {
+				n.stop(t)
+				n.launch(t, c.old)
+			}
+			for _, n := range nodes {
+				n.process.Await(running)
+			}
+			c.settle(t)
+			tr.use(c.nodes...)
+		}
+		tr.advance(2)
+
+		t.Log("one node is new")
+		tr.hold(func() {
+			tr.use(c.without(2)...)
+			upgrade(c.nodes[2])
+			c.nodes[2].expectWaiting(t, c.without(2)...)
+		})
+		tr.advance(5)
+		c.nodes[2].expectWaiting(t, c.without(2)...)
+		tr.hold(func() { goBack(c.nodes[2]) })
+		tr.advance(2)
+
+		t.Log("two nodes are new, so the old one has no majority")
+		tr.hold(func() {
+			for _, n := range c.without(0) {
+				upgrade(n)
+			}
+			for _, n := range c.without(0) {
+				n.expectWaiting(t, c.nodes[0])
+			}
+			goBack(c.without(0)...)
+		})
+		c.expectWhole(t, tr, c.old)
+	})
+}
+
+// cluster is the nodes of a cluster that a release has begun, and filled with data.
+type cluster struct {
+	old   *version
+	nodes []*node
+	check check
+}
+
+// clusterSlots limits how many clusters run at once. Nodes that wait for a core count as failed.
+var clusterSlots = make(chan struct{}, 2)
+
+// forEachCluster runs a parallel subtest with a cluster of each of some releases.
+func forEachCluster(t *testing.T, numbers []string, test func(t *testing.T, c *cluster)) {
+	forEachOf(t, numbers, func(t *testing.T, old *version) {
+		clusterSlots <- struct{}{}
+		t.Cleanup(func() { <-clusterSlots })
+		test(t, startCluster(t, old))
+	})
+}
+
+func startCluster(t *testing.T, old *version) *cluster {
 	c := &cluster{old: old}
 	members := nodetest.NewCluster(t)
 	must(t, members.CreateSecret(t.TempDir()))
@@ -59,32 +185,51 @@ func startCluster(t *testing.T, old *version) (*cluster, check) {
 		fill = prepare(t, n, old, clustered)
 		member, err := members.NewMember()
 		must(t, err)
-		member.Advertised = member.Address()
+		n.member = member.Address()
+		member.Advertised = n.member
 		if i == 0 { // all nodes have the same seed, as in a deployment
-			member.Seeds = []string{member.Address()}
+			member.Seeds = []string{n.member}
 		}
 		n.add("", member.Lines()...)
+		prepareTraffic(t, n)
 		n.start(t, old)
 		c.nodes = append(c.nodes, n)
 	}
 	c.settle(t)
-	check := fill(t, c.nodes[0], old)
-	for i := range 12 { // enough for each node to have some
-		c.witnesses = append(c.witnesses, fmt.Sprint("witness", i))
-		subscribe(t, c.nodes[0].addr, durable(c.witnesses[i]), "rolling")
-	}
-	return c, check
+	c.check = fill(t, c.nodes[0], old)
+	return c
 }
 
-// sealed returns the number of nodes whose connectors are encrypted.
-func (c *cluster) sealed() (count int) {
+// without returns all nodes but one.
+func (c *cluster) without(i int) []*node { return slices.Delete(slices.Clone(c.nodes), i, i+1) }
+
+// kill kills all nodes at the same moment.
+func (c *cluster) kill() {
 	for _, n := range c.nodes {
-		text, _ := os.ReadFile(n.dir + "/data/cluster/access/flows") // then it has none
-		if bytes.Contains(text, []byte(`"sealed"`)) {
-			count++
-		}
+		n.process.Signal(os.Kill)
 	}
-	return count
+	for _, n := range c.nodes {
+		<-n.process.Ended()
+	}
+}
+
+// expectWhole checks that the nodes, which run v, acknowledge more of the traffic, and have all of
+// it and all earlier data.
+func (c *cluster) expectWhole(t *testing.T, tr *traffic, v *version) {
+	t.Helper()
+	tr.advance(2)
+	tr.end()
+	c.settle(t)
+	tr.expectWhole()
+	c.check(t, c.nodes[len(c.nodes)-2], v) // not the node that was given the data
+}
+
+// isSealed reports whether the connectors are encrypted on all nodes.
+func (c *cluster) isSealed() bool {
+	return !slices.ContainsFunc(c.nodes, func(n *node) bool {
+		text, err := os.ReadFile(n.dir + "/data/cluster/access/flows")
+		return err != nil || !bytes.Contains(text, []byte(`"sealed"`))
+	})
 }
 
 // settle waits until each node has all data and its share of the sessions, and all nodes know it.
@@ -117,28 +262,68 @@ func (c *cluster) settle(t *testing.T) {
 	}
 }
 
-// replace restarts a node with a version. Each running node gets a message while that one is down,
-// and afterwards. Each witness must get each message once.
-func (c *cluster) replace(t *testing.T, i int, v *version) {
+// levels returns the level of the node's cluster, and the highest one that the node supports.
+func (n *node) levels(t *testing.T) (inUse, supported int) {
 	t.Helper()
-	t.Logf("node %d changes to %s", i, v.name)
-	var want []string
-	publishAt := func(nodes []*node, when string) {
-		for _, n := range nodes {
-			payload := when + " at " + n.addr.String()
-			publisher := connect(t, n.addr, visitor())
-			send(t, publisher, message("rolling", payload, 2))
-			leave(publisher)
-			want = append(want, "rolling "+payload)
+	type member struct {
+		Here    bool
+		Level   int
+		Cluster struct{ Level int }
+	}
+	members := ask[list[member]](t, n, "GET", "/nodes", nil).Items
+	i := slices.IndexFunc(members, func(m member) bool { return m.Here })
+	if i < 0 || members[i].Cluster.Level == 0 {
+		t.Fatalf("the node at %s reports no level: %+v", n.addr, members)
+	}
+	return members[i].Cluster.Level, members[i].Level
+}
+
+// expectWaiting checks that a node of this checkout serves no client, says how to go on, and misses
+// exactly some other nodes.
+func (n *node) expectWaiting(t *testing.T, missed ...*node) {
+	t.Helper()
+	testenv.Eventually(t, func() error { return checkBothWays("the log", n.process.Text()) })
+	testenv.Eventually(t, func() error {
+		_, err := request(n.admin, "", "GET", "/readyz", nil)
+		if err == nil || !strings.Contains(err.Error(), "503 Service Unavailable") {
+			return errors.Join(errors.New("/readyz does not answer 503"), err)
 		}
+		return checkBothWays("/readyz", err.Error())
+	})
+	testenv.Eventually(t, func() error { return n.checkStatus(missed) })
+
+	c := servertest.Dial(t, n.addr, visitor().Version)
+	defer c.Close()
+	c.Timeout = time.Second
+	if ack, err := c.TryConnect(visitor()); err == nil && !ack.Reason.Failed() {
+		t.Fatalf("the node at %s accepts a client", n.addr)
 	}
-	c.nodes[i].stop(t)
-	publishAt(slices.Delete(slices.Clone(c.nodes), i, i+1), "during")
-	c.nodes[i].start(t, v)
-	c.settle(t)
-	publishAt(c.nodes, "after")
-	for k, id := range c.witnesses {
-		w := resume(t, c.nodes[k%len(c.nodes)].addr, durable(id))
-		equal(t, id, sorted(plain(append(receive(w, len(want)), drain(t, w)...))), sorted(want))
+}
+
+// lostRow matches the row of a lost node in "unio cluster status", and captures its address.
+var lostRow = regexp.MustCompile(`(?m)(\S+:\d+) +lost\b`)
+
+// checkStatus returns an error unless "unio cluster status" fails, says how to go on, and shows
+// exactly some nodes as lost.
+func (n *node) checkStatus(missed []*node) error {
+	out, err := n.operate(current(), "cluster", "status").CombinedOutput()
+	var got, want []string
+	for _, row := range lostRow.FindAllStringSubmatch(string(out), -1) {
+		got = append(got, row[1])
 	}
+	for _, m := range missed {
+		want = append(want, m.member)
+	}
+	if err == nil || !slices.Equal(sorted(got), sorted(want)) {
+		return fmt.Errorf("the status should fail, and show %s as lost:\n%s", want, out)
+	}
+	return checkBothWays("the status", string(out))
+}
+
+// checkBothWays returns an error unless a text names both ways to upgrade an early release.
+func checkBothWays(what, text string) error {
+	if !strings.Contains(text, "stop all nodes") || !strings.Contains(text, firstRolling) {
+		return fmt.Errorf("%s does not name both ways to upgrade:\n%s", what, text)
+	}
+	return nil
 }
