@@ -36,7 +36,7 @@ type hello struct {
 	For uint64 `json:"for,omitempty,string"`
 	// Knock asks the other side to make the links.
 	Knock bool `json:"knock,omitempty"`
-	// Level is the highest cluster level that the sender knows. Releases up to 0.6.0 do not send it.
+	// Level is the highest cluster level that the sender knows. Releases up to 0.6.0 omit it.
 	Level int `json:"level,omitempty"`
 }
 

@@ -313,7 +313,8 @@ func (w *world) letIn() {
 	first := w.nodes[0].p.replica
 	for len(first.Members()) < len(w.nodes) {
 		for _, m := range w.nodes {
-			if err := first.Set(replica.Member{ID: m.number, Level: clusterlevel.Oldest}); err != nil {
+			member := replica.Member{ID: m.number, Level: clusterlevel.Oldest}
+			if err := first.Set(member); err != nil {
 				w.t.Fatal(err)
 			}
 		}
