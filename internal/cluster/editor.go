@@ -80,7 +80,7 @@ func (e *memberEditor) admit(m replica.Member) error {
 	all := e.list.Members()
 	// A member's Level is the newest version of the cluster's formats that its release knows. The
 	// cluster uses the lowest one of its members, and cannot go back to a lower one.
-	if level := replica.Level(all); m.Level < level {
+	if level := replica.Level(all); !m.Knows(level) {
 		return fmt.Errorf(
 			"the cluster uses format level %d, and the new node supports only %d: install a "+
 				"newer version of Unio there",

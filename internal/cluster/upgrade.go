@@ -22,7 +22,7 @@ import (
 // isBelowOldestLevel reports whether the members are known, and have a level at which no node
 // serves.
 func (p *Part) isBelowOldestLevel() bool {
-	return len(p.Members()) > 0 && p.Level() < clusterlevel.Oldest
+	return p.KnowsMembers() && !clusterlevel.Serves(p.Level())
 }
 
 // AwaitsUpgrade reports whether Start is waiting for the upgrade of other nodes. Nodes and Remove
@@ -61,9 +61,12 @@ func (p *Part) upgradeError() error {
 		return fmt.Errorf("all nodes are upgraded, and are raising the cluster level from %d",
 			p.Level())
 	}
+	undo := "put the earlier release back here"
+	if len(p.replica.Members()) == 0 { // Its logs are empty, because it has just been admitted.
+		undo = "stop this new node, remove it on one of the others,"
+	}
 	return fmt.Errorf("this node serves nothing until the upgrade has reached %s, because the "+
 		"cluster is from a release before 0.6.0 (level %d). Either stop all nodes and start them "+
-		"with this release, or put the earlier release back here and first upgrade node by node "+
-		"to 0.6.0. If a node is gone for good, remove it with 'unio cluster remove'",
-		strings.Join(missing, ", "), p.Level())
+		"with this release, or %s and first upgrade node by node to 0.6.0. If a node is gone for "+
+		"good, remove it with 'unio cluster remove'", strings.Join(missing, ", "), p.Level(), undo)
 }

@@ -237,10 +237,9 @@ func (l *groupLog) saveConf(db *pebble.DB, index uint64, conf *raftpb.ConfState)
 	return errors.Join(setProto(b, []byte{l.group, kindConf}, l.conf), db.Apply(b, pebble.NoSync))
 }
 
-// trim removes the entries up to an index from the disk and from memory, and saves where the log
-// now begins. The store must have their effects on the disk. It does not sync, because a crash only
-// brings the longer log back.
-func (l *groupLog) trim(db *pebble.DB, to uint64) error {
+// trim removes the entries up to an index from memory, and adds their removal from the disk to a
+// batch, with where the log now begins. The store must have their effects on the disk.
+func (l *groupLog) trim(b *pebble.Batch, to uint64) error {
 	term, err := l.Term(to)
 	if err != nil {
 		return err
@@ -250,10 +249,8 @@ func (l *groupLog) trim(db *pebble.DB, to uint64) error {
 		Term:      new(term),
 		ConfState: l.conf.GetConfState(),
 	}
-	b := db.NewBatch()
 	err = errors.Join(setProto(b, []byte{l.group, kindBase}, base),
-		b.DeleteRange([]byte{l.group, kindEntry}, entryKey(l.group, to+1), nil),
-		db.Apply(b, pebble.NoSync), l.Compact(to))
+		b.DeleteRange([]byte{l.group, kindEntry}, entryKey(l.group, to+1), nil), l.Compact(to))
 	if err != nil {
 		return err
 	}

@@ -210,7 +210,7 @@ func (r *Replica) apply(g *group, e *raftpb.Entry) error {
 	}
 	if g.number == metaGroup {
 		clear(r.idle[:]) // All groups are looked at again after the members may have changed.
-		return r.meta.apply(e)
+		return r.meta.apply(g.log, e)
 	}
 	if !g.loading { // A loading group gets these entries from the log after its fetch.
 		applyToStore(r.store, e)

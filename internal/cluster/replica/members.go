@@ -31,6 +31,10 @@ type Member struct {
 // Hosts reports whether the member should have data.
 func (m *Member) Hosts() bool { return !m.Leaving && !m.Front }
 
+// Knows reports whether the member's program can read the logs of a cluster at a level. No other
+// may join it.
+func (m *Member) Knows(level int) bool { return m.Level >= level }
+
 // members are the nodes of the cluster, by ID. The meta group has them.
 type members map[uint64]Member
 

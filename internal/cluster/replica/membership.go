@@ -53,13 +53,21 @@ func (ms *membership) read(db *pebble.DB, founders []Member) error {
 
 // awaitsUpgrade reports whether the members are unknown, or have a level at which no node serves.
 // The node then changes nothing but the members, so that it can go back to its earlier release.
-func (ms *membership) awaitsUpgrade() bool { return ms.level < clusterlevel.Oldest }
+func (ms *membership) awaitsUpgrade() bool { return !clusterlevel.Serves(ms.level) }
 
-// apply changes byID, and update must follow. It does not set a member whose level is below the
-// cluster's, because that node could not read what is in the logs. All replicas must get the same
-// result from an entry, whichever release they had when they applied it.
+// changesLevel reports whether a change gives a member another level.
+func (ms *membership) changesLevel(c memberChange) bool {
+	if c.Set == nil {
+		return false
+	}
+	before, isMember := ms.byID[c.Set.ID]
+	return isMember && before.Level != c.Set.Level
+}
+
+// apply changes byID, and update must follow. All replicas must get the same result from an entry,
+// whichever release they had when they applied it.
 func (ms *membership) apply(c memberChange) {
-	if c.Set != nil && c.Set.Level >= Level(ms.byID.list()) {
+	if c.Set != nil && c.Set.Knows(Level(ms.byID.list())) {
 		ms.byID[c.Set.ID] = *c.Set
 	}
 	delete(ms.byID, c.Remove)

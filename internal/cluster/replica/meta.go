@@ -38,7 +38,7 @@ func (s *metaState) openDocuments(g *group) error {
 // apply applies a committed entry of the meta group. It either changes documents, or is a
 // memberChange in JSON. The members are saved at once. The documents may be large, and are saved
 // only when the log is trimmed, because a start applies the remaining entries to them again.
-func (s *metaState) apply(e *raftpb.Entry) error {
+func (s *metaState) apply(log *groupLog, e *raftpb.Entry) error {
 	switch {
 	case len(e.GetData()) == 0: // Raft adds an empty entry for each new leader.
 		return nil
@@ -53,13 +53,26 @@ func (s *metaState) apply(e *raftpb.Entry) error {
 	if err := json.Unmarshal(e.GetData(), &c); err != nil {
 		return fmt.Errorf("entry %d of the cluster's members: %w", e.GetIndex(), err)
 	}
+	changesLevel := s.members.changesLevel(c)
 	s.members.apply(c)
 	data, err := s.members.byID.encode()
 	if err != nil {
 		return err
 	}
+	b := s.db.NewBatch()
+	defer func() { _ = b.Close() }() // It only frees memory.
+	err = b.Set([]byte{metaGroup, kindMembers}, data, nil)
+	// A start of any release applies the entries of the log again, to the members that were saved
+	// last. An upgrade that was taken back would then count again, and could raise the cluster
+	// level beside an old node. So such an entry leaves the log in the write that saves it.
+	if changesLevel {
+		err = errors.Join(err, s.saveDocuments(), log.trim(b, e.GetIndex()))
+	}
+	if err != nil {
+		return err
+	}
 	// update places the groups anew, and publishes the members.
-	return errors.Join(s.db.Set([]byte{metaGroup, kindMembers}, data, nil), s.members.update())
+	return errors.Join(b.Commit(pebble.Sync), s.members.update())
 }
 
 // announceDocuments calls onDocument for each document that differs from its version in before.

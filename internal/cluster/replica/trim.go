@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/cockroachdb/pebble/v2"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
 )
@@ -73,7 +74,12 @@ func (r *Replica) trim(g *group, to uint64) {
 	if first, _ := g.log.FirstIndex(); to < first {
 		return
 	}
-	if err := g.log.trim(r.logs.db, to); err != nil {
+	b := r.logs.db.NewBatch()
+	err := g.log.trim(b, to)
+	if err == nil {
+		err = b.Commit(pebble.NoSync) // A crash only brings the longer log back.
+	}
+	if err := errors.Join(err, b.Close()); err != nil {
 		r.o.Failed(err)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/store/wire"
 )
 
 // These are the pauses between two messages of a publisher. With the short one, most publishers are
@@ -39,12 +40,19 @@ func TestClusterUpgradesNodeByNode(t *testing.T) {
 			tr.advance(2)
 		}
 		was, _ := c.nodes[0].levels(t)
+		replace(0, current())
+		replace(0, c.old) // It can go back, so nothing has been converted.
 		replace(2, current())
 		replace(1, current())
-		if level, _ := c.nodes[1].levels(t); level != was {
-			t.Fatalf("the level has risen from %d to %d beside an old node", was, level)
+		// A start replays the logs, which must not repeat the upgrade of the first node.
+		replace(1, current())
+		replace(0, c.old)
+		for _, n := range c.nodes {
+			if level, _ := n.levels(t); level != was {
+				t.Fatalf("the level has risen from %d to %d beside an old node", was, level)
+			}
 		}
-		replace(1, c.old) // It can go back, so nothing has been converted.
+		replace(1, c.old)
 		replace(1, current())
 		replace(0, current())
 
@@ -108,6 +116,16 @@ func TestClusterUpgradesWithoutANodeThatNeverReturns(t *testing.T) {
 	})
 }
 
+func TestANewNodeWaitsInTheClusterOfAnEarlyRelease(t *testing.T) {
+	forEachCluster(t, selectedBetween(second, firstRolling), func(t *testing.T, c *cluster) {
+		n := newNode(t)
+		c.enlist(t, n)
+		n.launch(t, current())
+		n.expectWaiting(t, c.nodes...)
+		n.process.Await("stop this new node")
+	})
+}
+
 // The writers pause while nodes stop and start, because releases up to 0.4.0 can lose a message
 // that arrives while shards move.
 func TestRollingUpgradeOfAnEarlyReleaseCanBeTakenBack(t *testing.T) {
@@ -141,25 +159,30 @@ func TestRollingUpgradeOfAnEarlyReleaseCanBeTakenBack(t *testing.T) {
 		tr.hold(func() { goBack(c.nodes[2]) })
 		tr.advance(2)
 
-		t.Log("two nodes are new, so the old one has no majority")
-		tr.hold(func() {
-			for _, n := range c.without(0) {
-				upgrade(n)
-			}
-			for _, n := range c.without(0) {
-				n.expectWaiting(t, c.nodes[0])
-			}
-			goBack(c.without(0)...)
-		})
+		// In the end each node has announced the new level, but never all of them at once.
+		for _, old := range []int{0, 2} {
+			t.Logf("two nodes are new, so the old node %d has no majority", old)
+			tr.hold(func() {
+				for _, n := range c.without(old) {
+					upgrade(n)
+				}
+				for _, n := range c.without(old) {
+					n.expectWaiting(t, c.nodes[old])
+					n.awaitOwnLevel(t)
+				}
+				goBack(c.without(old)...)
+			})
+		}
 		c.expectWhole(t, tr, c.old)
 	})
 }
 
 // cluster is the nodes of a cluster that a release has begun, and filled with data.
 type cluster struct {
-	old   *version
-	nodes []*node
-	check check
+	old     *version
+	members *nodetest.Cluster
+	nodes   []*node
+	check   check
 }
 
 // clusterSlots limits how many clusters run at once. Nodes that wait for a core count as failed.
@@ -175,22 +198,14 @@ func forEachCluster(t *testing.T, numbers []string, test func(t *testing.T, c *c
 }
 
 func startCluster(t *testing.T, old *version) *cluster {
-	c := &cluster{old: old}
-	members := nodetest.NewCluster(t)
-	must(t, members.CreateSecret(t.TempDir()))
+	c := &cluster{old: old, members: nodetest.NewCluster(t)}
+	must(t, c.members.CreateSecret(t.TempDir()))
 	clustered := slices.DeleteFunc(slices.Clone(kinds), func(k kind) bool { return !k.clustered })
 	var fill fill
-	for i := range 3 {
+	for range 3 {
 		n := newNode(t)
 		fill = prepare(t, n, old, clustered)
-		member, err := members.NewMember()
-		must(t, err)
-		n.member = member.Address()
-		member.Advertised = n.member
-		if i == 0 { // all nodes have the same seed, as in a deployment
-			member.Seeds = []string{n.member}
-		}
-		n.add("", member.Lines()...)
+		c.enlist(t, n)
 		prepareTraffic(t, n)
 		n.start(t, old)
 		c.nodes = append(c.nodes, n)
@@ -198,6 +213,18 @@ func startCluster(t *testing.T, old *version) *cluster {
 	c.settle(t)
 	c.check = fill(t, c.nodes[0], old)
 	return c
+}
+
+// enlist configures a node as a member of the cluster.
+func (c *cluster) enlist(t *testing.T, n *node) {
+	member, err := c.members.NewMember()
+	must(t, err)
+	n.member = member.Address()
+	member.Advertised = n.member
+	if len(c.nodes) == 0 { // all nodes have the same seed, as in a deployment
+		member.Seeds = []string{n.member}
+	}
+	n.add("", member.Lines()...)
 }
 
 // without returns all nodes but one.
@@ -276,6 +303,15 @@ func (n *node) levels(t *testing.T) (inUse, supported int) {
 		t.Fatalf("the node at %s reports no level: %+v", n.addr, members)
 	}
 	return members[i].Cluster.Level, members[i].Level
+}
+
+// awaitOwnLevel waits until the members have the level that a node of this checkout knows.
+func (n *node) awaitOwnLevel(t *testing.T) {
+	t.Helper()
+	testenv.Until(t, "the node announces its level", func() bool {
+		_, supported := n.levels(t)
+		return supported == wire.Newest()
+	})
 }
 
 // expectWaiting checks that a node of this checkout serves no client, says how to go on, and misses

@@ -12,6 +12,9 @@ package clusterlevel
 // in a started server asks for a level up to this one.
 const Oldest = 7
 
+// Serves reports whether the nodes of a cluster at a level serve clients.
+func Serves(level int) bool { return level >= Oldest }
+
 // The logs may have entries of any level, and all replicas must get the same result from them.
 // These are the levels at which that result has changed.
 const (

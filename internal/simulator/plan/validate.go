@@ -68,7 +68,7 @@ func (s *Setup) validate() error {
 		return errors.New("latency, sync_time, webhook_time, preemption: expected no negative time")
 	case min(s.MaxQueued, s.MaxInflight) < 0:
 		return errors.New("max_queued and max_inflight: expected no negative number")
-	case s.Level != 0 && s.Level < clusterlevel.Oldest || s.Level > wire.Newest():
+	case s.Level != 0 && !clusterlevel.Serves(s.Level) || wire.CheckLevel(s.Level) != nil:
 		return fmt.Errorf("level: expected one from %d to %d", clusterlevel.Oldest, wire.Newest())
 	case len(s.Bridge) > 0 && len(s.Sites) < 2:
 		return errors.New("bridge: expected two sites")
