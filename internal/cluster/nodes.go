@@ -69,7 +69,7 @@ func (p *Part) Nodes(ctx context.Context) []Node {
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.Timeouts.Request)
 	defer cancel()
-	members := p.replica.Members()
+	members := slices.Clone(p.Members())
 	// A node that was removed while it was down still has itself in its outdated list.
 	if p.members.isRemoved(members) {
 		members = slices.DeleteFunc(members,
