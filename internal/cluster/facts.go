@@ -27,7 +27,7 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 	if state == Removed {
 		return map[string]fact{"quorum": {string(state), slog.LevelWarn, cause.Error()}}
 	}
-	if err := p.upgradeError(); err != nil && state == Joining {
+	if err := p.upgradeError(); err != nil {
 		return map[string]fact{"upgrade": {"waiting", slog.LevelWarn, err.Error()}}
 	}
 	// Health has a result in any cluster, and only a cluster has facts. h.Replicas is how many

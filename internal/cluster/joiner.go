@@ -73,7 +73,10 @@ func (j *joiner) enter() (*identity, error) {
 			}
 		}
 		for _, member := range members {
-			why = j.join(id, member)
+			why = j.checkLevel(id, member)
+			if why == nil {
+				why = j.join(id, member.address)
+			}
 			if why == nil {
 				// The store is deleted, because the node gets its content from the cluster.
 				return id, discardEmptyStore(j.cfg)
@@ -131,9 +134,15 @@ func (j *joiner) checkCanJoin(hasSeeds, hasSecret bool) error {
 	return nil // It has no seeds, but the members will invite it.
 }
 
+// seedMember is a seed that is in a cluster, with the status that it has reported.
+type seedMember struct {
+	address string
+	*About
+}
+
 // findMembers queries all seeds at once, and returns those that are in a cluster. The error is that
 // of a seed that has not answered, if there is any.
-func (j *joiner) findMembers(id *identity, seeds []string) ([]string, error) {
+func (j *joiner) findMembers(id *identity, seeds []string) ([]seedMember, error) {
 	answers, errs := make([]About, len(seeds)), make([]error, len(seeds))
 	var wg sync.WaitGroup
 	for i, seed := range seeds {
@@ -142,11 +151,11 @@ func (j *joiner) findMembers(id *identity, seeds []string) ([]string, error) {
 		})
 	}
 	wg.Wait()
-	var members []string
+	var members []seedMember
 	for i, seed := range seeds {
 		// New means that the seed is in no cluster yet itself.
 		if errs[i] == nil && !answers[i].New {
-			members = append(members, seed)
+			members = append(members, seedMember{seed, &answers[i]})
 		}
 	}
 	return members, cmp.Or(errs...)

@@ -29,6 +29,7 @@ func (p *Part) keepOwnMemberCurrent() {
 		if i >= 0 { // Otherwise the node has not got the members yet.
 			// updated keeps what the cluster decides, such as Leaving.
 			current := p.own.updated(all[i], p.isBelowOldestLevel())
+			current.Level = p.levelToAnnounce(all[i].Level, current.Level)
 			if current != all[i] {
 				_ = p.replica.Set(current) // The next round tries again.
 			}
@@ -39,6 +40,17 @@ func (p *Part) keepOwnMemberCurrent() {
 			return
 		}
 	}
+}
+
+// levelToAnnounce returns the level for this node's entry, given the listed one and the highest
+// that it knows. It rises only while all members run programs that know the new level. An entry
+// outlives its program, so it could otherwise raise the cluster level while its node goes back.
+func (p *Part) levelToAnnounce(listed, known int) int {
+	common := known
+	for _, m := range p.members.others() {
+		common = min(common, p.mesh.LevelOf(m.ID))
+	}
+	return min(known, max(listed, common))
 }
 
 // membersChanged passes a new list of members from Raft on to the mesh, the router and the drainer.

@@ -27,6 +27,8 @@ type Node struct {
 type About struct {
 	Self uint64 `json:"self,omitempty"` // its ID
 	New  bool   `json:"new,omitempty"`  // it is in no cluster yet
+	// KnownLevel is the highest cluster level of its program. Releases up to 0.6.0 omit it.
+	KnownLevel int `json:"known_level,omitempty"`
 
 	Leads   int `json:"leads"`  // groups of shards whose sessions it has
 	Copies  int `json:"copies"` // groups of shards that are on its disk
@@ -176,7 +178,8 @@ func (p *Part) ownStatus() *About {
 	}
 	state, _ := p.State()
 	return &About{
-		Self: p.identity.NodeID, State: state, CriticalZones: p.replica.CriticalZones(),
+		Self: p.identity.NodeID, KnownLevel: p.own.knownLevel(),
+		State: state, CriticalZones: p.replica.CriticalZones(),
 		Unreachable: p.members.idsWhere(p.mesh.Unreachable),
 		Linked:      p.members.idsWhere(p.mesh.Linked),
 		Slow:        p.slowLinks(), ClockError: p.router.Pulse().ClockError(),

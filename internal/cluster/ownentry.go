@@ -19,12 +19,14 @@ type ownEntry struct {
 	zone     atomic.Value // It holds cluster_zone as a string.
 }
 
+func (o *ownEntry) knownLevel() int { return cmp.Or(o.level, wire.Newest()) }
+
 // member returns the entry of this node, given its ID.
 func (o *ownEntry) member(id uint64) replica.Member {
 	name, _ := os.Hostname()
 	zone, _ := o.zone.Load().(string)
 	return replica.Member{
-		ID: id, Name: name, Address: o.address, Level: cmp.Or(o.level, wire.Newest()),
+		ID: id, Name: name, Address: o.address, Level: o.knownLevel(),
 		Front: o.isFront, Replicas: int(o.replicas.Load()), Zone: zone,
 	}
 }

@@ -1,10 +1,12 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"time"
 
+	"github.com/uniomq/unio/internal/cluster/replica"
 	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
@@ -15,7 +17,8 @@ import (
 //   - The mesh connects it only with nodes that are upgraded too, so the others go on undisturbed.
 //   - Raft runs and replays its logs, but grants no shard and moves no replica. So nothing is
 //     stored that the earlier release could not read, and the node can go back to that.
-//   - keepOwnMemberCurrent raises the node's own level, and operators can remove a lost member.
+//   - keepOwnMemberCurrent raises the node's own level once all members are linked, and operators
+//     can remove a lost one.
 //
 // The cluster level rises when all members have raised theirs, and the start goes on. See ADR 62.
 
@@ -46,9 +49,9 @@ func (p *Part) awaitUpgrade() {
 }
 
 // upgradeError returns for which nodes this one waits, and what operators can do about that. It is
-// nil unless the cluster's level is too old.
+// nil unless the cluster's level is too old, and for a stalled node, which an upgrade cannot help.
 func (p *Part) upgradeError() error {
-	if !p.isBelowOldestLevel() {
+	if !p.isBelowOldestLevel() || p.replica.Stalled() != nil {
 		return nil
 	}
 	var missing []string
@@ -58,15 +61,44 @@ func (p *Part) upgradeError() error {
 		}
 	}
 	if len(missing) == 0 {
-		return fmt.Errorf("all nodes are upgraded, and are raising the cluster level from %d",
+		return fmt.Errorf("this node serves nothing until the cluster level has risen from %d",
 			p.Level())
-	}
-	undo := "put the earlier release back here"
-	if len(p.replica.Members()) == 0 { // Its logs are empty, because it has just been admitted.
-		undo = "stop this new node, remove it on one of the others,"
 	}
 	return fmt.Errorf("this node serves nothing until the upgrade has reached %s, because the "+
 		"cluster is from a release before 0.6.0 (level %d). Either stop all nodes and start them "+
-		"with this release, or %s and first upgrade node by node to 0.6.0. If a node is gone for "+
-		"good, remove it with 'unio cluster remove'", strings.Join(missing, ", "), p.Level(), undo)
+		"with this release, or put the earlier release back here and first upgrade node by node "+
+		"to 0.6.0. If a node is gone for good, remove it with 'unio cluster remove'",
+		strings.Join(missing, ", "), p.Level())
+}
+
+var errEarlyCluster = errors.New("its cluster runs a release before 0.6.0, so this node does not " +
+	"join it. Either stop all nodes and start them with this release, or upgrade them node by " +
+	"node to 0.6.0")
+
+// checkLevel returns an error if a seed would admit this node to a cluster in which it could not
+// link. That cluster would count it as a lost member, and could lose its quorum by that.
+func (j *joiner) checkLevel(id *identity, seed seedMember) error {
+	switch {
+	case seed.KnownLevel != 0: // It can admit nobody unless most members are upgraded, too.
+		return nil
+	case seed.State == "": // The status of all releases at a level that serves has a state.
+		return fmt.Errorf("%s: %w", seed.address, errEarlyCluster)
+	case seed.State == Joining || seed.State == Removed: // Its list of members may lack it.
+		return fmt.Errorf("%s: its state is %s", seed.address, seed.State)
+	}
+	// Earlier releases name the levels of their members only in the answer to a request for
+	// admission. One for the seed itself changes nothing, because that is a member already. Its
+	// address must be that of no other member, which would be replaced.
+	itself := j.ownMember(seed.Self)
+	itself.Address = "nowhere.invalid:0"
+	var a joinAnswer
+	switch err := j.query(id.NodeID, seed.address, request{Join: &itself}, &a); {
+	case err != nil:
+		return err
+	case a.Error != "":
+		return fmt.Errorf("%s: %s", seed.address, a.Error)
+	case !clusterlevel.Serves(replica.Level(a.Members)):
+		return fmt.Errorf("%s: %w", seed.address, errEarlyCluster)
+	}
+	return nil
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -153,6 +154,7 @@ func (n nodes) list(ctx context.Context) []Node {
 				node.Description = Description{} // a later version
 			}
 			node.Name = m.Name // others may have the one that it says
+			node.Level = cmp.Or(m.KnownLevel, m.Level)
 			node.Clients = m.Clients
 			node.Sessions = percentage(m.Leads)
 			node.Copies = percentage(m.Copies)

@@ -23,6 +23,8 @@ type link struct {
 	conn net.Conn
 	run  uint64 // It is the run number of the node at the other end.
 	via  uint64 // the node that relays it; 0: none
+	// level is the highest cluster level that the other node has named in its hello.
+	level int
 	// stall is how long the other node may stand still. A write waits at least that long.
 	stall time.Duration
 
@@ -42,7 +44,7 @@ type link struct {
 func (m *Mesh) runLink(p *peer, kind int, c *greetedConn, via uint64) (linked bool) {
 	conn, r, run := c.conn, c.r, c.theirs.Run
 	defer m.track(conn)() // The connection is closed on return, or when the Mesh closes.
-	l := &link{conn: conn, run: run, via: via, stall: m.opts.Silence}
+	l := &link{conn: conn, run: run, via: via, level: c.theirs.Level, stall: m.opts.Silence}
 	l.wake.L = &l.mu
 	m.mu.Lock()
 	// During the handshake, the node may have left, or become too slow for a direct link, or
@@ -336,6 +338,17 @@ func (m *Mesh) Linked(id uint64) bool {
 	defer m.mu.Unlock()
 	p := m.peers[id]
 	return p != nil && p.links[forRouting] != nil
+}
+
+// LevelOf returns the highest cluster level that the program of a linked node knows. It is 0
+// without a link, and for releases up to 0.6.0.
+func (m *Mesh) LevelOf(id uint64) int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if p := m.peers[id]; p != nil && p.links[forRouting] != nil {
+		return p.links[forRouting].level
+	}
+	return 0
 }
 
 // NodeOf returns the ID of the linked node with a run number, or 0 if there is none. It is also 0

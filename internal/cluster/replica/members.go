@@ -18,7 +18,7 @@ type Member struct {
 	Over    time.Duration `json:"over,omitempty"`
 	// Front says that it only takes clients, and gets no data.
 	Front bool `json:"front,omitempty"`
-	// Level is the highest level of the package clusterlevel that its program knows.
+	// Level is the highest level of the package clusterlevel that it has announced to know.
 	Level int `json:"level,omitempty"`
 	// Replicas is its cluster_replicas, and Grows says that its cluster goes from 3 to 5 replicas
 	// by itself. Clusters that were begun at level 1 do not.

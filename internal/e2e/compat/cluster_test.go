@@ -16,7 +16,6 @@ import (
 	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
-	"github.com/uniomq/unio/store/wire"
 )
 
 // These are the pauses between two messages of a publisher. With the short one, most publishers are
@@ -44,17 +43,26 @@ func TestClusterUpgradesNodeByNode(t *testing.T) {
 		replace(0, c.old) // It can go back, so nothing has been converted.
 		replace(2, current())
 		replace(1, current())
-		// A start replays the logs, which must not repeat the upgrade of the first node.
+		// Each node has been new, but never all of them at once. Neither a start, which replays the
+		// logs, nor the upgrade of the last node while another one goes back may raise the level.
 		replace(1, current())
 		replace(0, c.old)
+		tr.hold(func() {
+			c.nodes[1].stop(t)
+			c.nodes[0].stop(t)
+			c.nodes[0].start(t, current())
+		})
+		tr.use(c.without(1)...)
+		tr.advance(20) // This takes longer than a node needs to announce its level.
+		c.nodes[1].start(t, c.old)
+		tr.use(c.nodes...)
+		c.settle(t)
 		for _, n := range c.nodes {
 			if level, _ := n.levels(t); level != was {
 				t.Fatalf("the level has risen from %d to %d beside an old node", was, level)
 			}
 		}
-		replace(1, c.old)
 		replace(1, current())
-		replace(0, current())
 
 		_, newest := c.nodes[0].levels(t)
 		for _, n := range c.nodes {
@@ -116,13 +124,28 @@ func TestClusterUpgradesWithoutANodeThatNeverReturns(t *testing.T) {
 	})
 }
 
-func TestANewNodeWaitsInTheClusterOfAnEarlyRelease(t *testing.T) {
-	forEachCluster(t, selectedBetween(second, firstRolling), func(t *testing.T, c *cluster) {
+func TestANewNodeJoinsOnlyAClusterInWhichItCanServe(t *testing.T) {
+	forEachCluster(t, selectedSince(second), func(t *testing.T, c *cluster) {
 		n := newNode(t)
 		c.enlist(t, n)
 		n.launch(t, current())
-		n.expectWaiting(t, c.nodes...)
-		n.process.Await("stop this new node")
+		want := []string{c.nodes[0].member, c.nodes[1].member, c.nodes[2].member}
+		if slices.Contains(selectedSince(firstRolling), c.old.name) {
+			n.process.Await(running)
+			want = append(want, n.member)
+		} else {
+			testenv.Eventually(t, func() error {
+				return checkBothWays("the log", n.process.Text())
+			})
+		}
+		var got []string
+		type member struct{ Address string }
+		for _, m := range ask[list[member]](t, c.nodes[0], "GET", "/nodes", nil).Items {
+			got = append(got, m.Address)
+		}
+		if !slices.Equal(sorted(got), sorted(want)) {
+			t.Errorf("the members are %v, want %v", got, want)
+		}
 	})
 }
 
@@ -159,7 +182,7 @@ func TestRollingUpgradeOfAnEarlyReleaseCanBeTakenBack(t *testing.T) {
 		tr.hold(func() { goBack(c.nodes[2]) })
 		tr.advance(2)
 
-		// In the end each node has announced the new level, but never all of them at once.
+		// In the end each node has been new, but never all of them at once.
 		for _, old := range []int{0, 2} {
 			t.Logf("two nodes are new, so the old node %d has no majority", old)
 			tr.hold(func() {
@@ -168,7 +191,6 @@ func TestRollingUpgradeOfAnEarlyReleaseCanBeTakenBack(t *testing.T) {
 				}
 				for _, n := range c.without(old) {
 					n.expectWaiting(t, c.nodes[old])
-					n.awaitOwnLevel(t)
 				}
 				goBack(c.without(old)...)
 			})
@@ -303,15 +325,6 @@ func (n *node) levels(t *testing.T) (inUse, supported int) {
 		t.Fatalf("the node at %s reports no level: %+v", n.addr, members)
 	}
 	return members[i].Cluster.Level, members[i].Level
-}
-
-// awaitOwnLevel waits until the members have the level that a node of this checkout knows.
-func (n *node) awaitOwnLevel(t *testing.T) {
-	t.Helper()
-	testenv.Until(t, "the node announces its level", func() bool {
-		_, supported := n.levels(t)
-		return supported == wire.Newest()
-	})
 }
 
 // expectWaiting checks that a node of this checkout serves no client, says how to go on, and misses
