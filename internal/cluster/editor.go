@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/files"
 )
 
@@ -80,13 +81,19 @@ func (e *memberEditor) admit(m replica.Member) error {
 	all := e.list.Members()
 	// A member's Level is the newest version of the cluster's formats that its release knows. The
 	// cluster uses the lowest one of its members, and cannot go back to a lower one.
-	if level := replica.Level(all); !m.Knows(level) {
+	level := replica.Level(all)
+	if !m.Knows(level) {
 		return fmt.Errorf(
 			"the cluster uses format level %d, and the new node supports only %d: install a "+
 				"newer version of Unio there",
 			level,
 			m.Level,
 		)
+	}
+	// If the others went back to their earlier release, a further member would be a lost one.
+	hasItsAddress := func(old replica.Member) bool { return old.Address == m.Address }
+	if !clusterlevel.Serves(level) && !slices.ContainsFunc(all, hasItsAddress) {
+		return errors.New("the cluster gets no further node until all its members are upgraded")
 	}
 	// The new entry inherits whether the cluster goes from 3 to 5 replicas by itself.
 	m.Grows = replica.Grows(all)

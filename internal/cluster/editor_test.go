@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/files"
 )
 
@@ -69,6 +70,23 @@ func TestANewNodeReplacesOnlyALostMemberAtItsAddress(t *testing.T) {
 		}
 		if len(list.all) != 2 || !hasMember(list.all, 1) || !hasMember(list.all, 3) {
 			t.Errorf("the members are %+v", list.all)
+		}
+	})
+}
+
+func TestAClusterThatAwaitsItsUpgradeDoesNotGrow(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		for level, want := range map[int]int{clusterlevel.Oldest - 1: 1, clusterlevel.Oldest: 2} {
+			list := &lossyLog{all: []replica.Member{{ID: 1, Address: "a:1", Level: level}}}
+			e := &memberEditor{
+				timeouts: &Timeouts{Agree: time.Minute}, stop: t.Context(), list: list,
+				hasQuorum: func() bool { return true },
+			}
+			err := e.admit(replica.Member{ID: 2, Address: "b:1", Level: clusterlevel.Oldest})
+			if len(list.all) != want || (err == nil) != (want == 2) {
+				t.Errorf("at level %d the members are %+v: %v", level, list.all, err)
+			}
 		}
 	})
 }

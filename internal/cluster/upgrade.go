@@ -79,7 +79,7 @@ var errEarlyCluster = errors.New("its cluster runs a release before 0.6.0, so th
 // link. That cluster would count it as a lost member, and could lose its quorum by that.
 func (j *joiner) checkLevel(id *identity, seed seedMember) error {
 	switch {
-	case seed.KnownLevel != 0: // It can admit nobody unless most members are upgraded, too.
+	case seed.KnownLevel != 0: // It refuses this node by itself.
 		return nil
 	case seed.State == "": // The status of all releases at a level that serves has a state.
 		return fmt.Errorf("%s: %w", seed.address, errEarlyCluster)
