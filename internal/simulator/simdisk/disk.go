@@ -54,6 +54,20 @@ func (d *Disk) Mount() *Mount {
 	return d.current
 }
 
+// fileDate is the date of each file that a server finds at its start.
+var fileDate = time.Date(2027, time.January, 9, 0, 0, 0, 0, time.UTC)
+
+// ResetDates gives all files the same date. A start takes these dates for the end of the last run,
+// and stores that, so the real ones would make a simulation unrepeatable.
+func (d *Disk) ResetDates() error {
+	return filepath.WalkDir(d.Mount().dir, func(path string, _ fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		return os.Chtimes(path, fileDate, fileDate)
+	})
+}
+
 // Fill lets another program take all but so many bytes for a time.
 func (d *Disk) Fill(free int64, length time.Duration) {
 	d.mu.Lock()

@@ -70,3 +70,15 @@ func TestAPowerCutUndoesTheLastChangesOfNamesUnlessTheirFolderWasSynced(t *testi
 		}
 	}
 }
+
+func TestNoFileKeepsItsRealDate(t *testing.T) {
+	withFile(t, 1, func(t *testing.T, d *Disk, _ vfs.File) {
+		must(t, d.Detach(true))
+		must(t, d.ResetDates())
+		info, err := os.Stat(filepath.Join(d.Mount().Dir(), "file"))
+		must(t, err)
+		if !info.ModTime().Equal(fileDate) {
+			t.Errorf("the file is of %v", info.ModTime())
+		}
+	})
+}

@@ -153,6 +153,9 @@ func (n *node) serve(ctx context.Context, r *run) error {
 	if err != nil {
 		return err
 	}
+	if err := n.disk.ResetDates(); err != nil {
+		return err
+	}
 	r.server, err = n.world.options.NewServer(brokerpart.Machine{
 		Network: network.Network{Stack: r.stack}, FS: n.disk.Mount(), Level: r.level,
 		// A goroutine that waits for a real socket would stop virtual time.
