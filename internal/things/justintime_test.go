@@ -111,6 +111,8 @@ func TestADeviceIsProvisionedByTheTemplateOfItsCA(t *testing.T) {
 	s.gets(c, "/rejected ...of the type FLEET_PROVISIONING")
 }
 
+// TODO: With the race detector on a starved machine, a CONNECT was once refused with 0x9C. Find out
+// whether its shard was still moving, and if so let cluster wait until the nodes are balanced.
 func TestRegistrationByCAAndSubscriptionsInACluster(t *testing.T) {
 	t.Parallel()
 	nodes := cluster(t)
