@@ -179,6 +179,9 @@ type Config struct {
 	// Problems come from the program that has generated the configuration, for example about a
 	// listener that it had to leave out. The console and `unio status` list them as warnings.
 	Problems []string
+	// AsMosquitto says that the program was started under the name mosquitto. Test scripts rely on
+	// some of Mosquitto's defaults, so these apply where Origin finds no line.
+	AsMosquitto bool
 
 	// the lines of the files and of the command line that set a value, see Settings
 	lines     []line

@@ -121,7 +121,7 @@ func (p *process) followLoad() (stop func()) {
 // first: the process stops being root before it serves the first client.
 func (p *process) start(ctx context.Context) error {
 	accountOf := account.Of
-	if isMosquitto() {
+	if p.cfg.AsMosquitto {
 		accountOf = account.AsMosquitto
 	}
 	user, err := accountOf(p.cfg)
@@ -244,8 +244,10 @@ func load(file string) (*config.Config, error) {
 	return cfg, nil
 }
 
-// useEnvironment changes a configuration by the environment, as Mosquitto 2.1 does.
+// useEnvironment changes a configuration by the program's name, and by the environment as Mosquitto
+// 2.1 does.
 func useEnvironment(cfg *config.Config) {
+	cfg.AsMosquitto = isMosquitto()
 	if dir := os.Getenv("MOSQUITTO_PERSISTENCE_LOCATION"); dir != "" {
 		cfg.SetPersistenceLocation(dir)
 	}
