@@ -111,7 +111,7 @@ func (c *conn) useSession(sub *subscriber, stored store.Attached, limits *sessio
 		sub.inheritRoom(&c.b.environment)
 	}
 	config := c.sessionConfig(o, c.ns, stored)
-	config.Queue, config.Meter = sub.queueLimit(o), sub.Meter()
+	config.Meter = sub.Meter()
 	c.bindSession(sub, session.New(config)) // [MQTT-3.1.3-9] This also discards a delayed will.
 }
 

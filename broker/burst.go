@@ -7,7 +7,7 @@ import (
 
 // Wills, and the messages that have waited for a failover, come in a burst, and have no publisher
 // that could be slowed down. They wait in the queue of each subscriber that is there to take them,
-// beyond its limit. So they delay nobody else. See ADR 157.
+// even beyond a limit that the operator has set. So they delay nobody else. See ADR 157.
 
 // A grant is the room that a message of a transaction has got.
 type grant struct {
@@ -39,10 +39,10 @@ func (s *subscriber) makeRoom(
 	if !bt.isOfBurst(m) || !s.takesBursts(bt) {
 		return room, g
 	}
-	if s.room.Load() == nil {
-		s.room.CompareAndSwap(nil, new(headroom.Room))
+	if s.burst() == nil {
+		s.withLongQueue().burst.CompareAndSwap(nil, new(headroom.Room))
 	}
-	r := s.room.Load()
+	r := s.burst()
 	room, hasGrown := r.Grow(m.Size())
 	if hasGrown {
 		g = grant{r, m.Size()}
@@ -56,9 +56,17 @@ func (g grant) end() {
 	}
 }
 
+// burst returns the room that bursts have got in the queue of a session, or nil.
+func (s *subscriber) burst() *headroom.Room {
+	if long := s.long.Load(); long != nil {
+		return long.burst.Load()
+	}
+	return nil
+}
+
 // roomOf returns by how much the queue of a session may exceed its limit.
 func (s *subscriber) roomOf(waiting func() store.Waiting) store.Waiting {
-	if r := s.room.Load(); r != nil {
+	if r := s.burst(); r != nil {
 		return r.Shrink(waiting)
 	}
 	return store.Waiting{}
@@ -66,7 +74,10 @@ func (s *subscriber) roomOf(waiting func() store.Waiting) store.Waiting {
 
 // widenStored returns the limit of a stored queue for a message of the transaction.
 func (bt *batch) widenStored(sub *subscriber, m *store.Message, limit store.Limit) store.Limit {
-	if bt.arrival != nil && sub.room.Load() == nil && sub.hasJustMoved(bt) {
+	if limit == (store.Limit{}) {
+		return limit
+	}
+	if bt.arrival != nil && sub.burst() == nil && sub.hasJustMoved(bt) {
 		sub.inheritRoom(bt.env)
 	}
 	waiting := func() store.Waiting { return sub.waitingIn(bt.env.store) }
@@ -107,13 +118,13 @@ func (s *subscriber) inheritRoom(e *environment) {
 	w := s.waitingIn(e.store)
 	if limit.Messages > 0 && w.Messages > limit.Messages ||
 		limit.Bytes > 0 && w.Messages > 1 && w.Bytes > 2*limit.Bytes {
-		s.room.CompareAndSwap(nil, headroom.Holding(w))
+		s.withLongQueue().burst.CompareAndSwap(nil, headroom.Holding(w))
 	}
 }
 
 // beyondRoom returns what a queue has apart from a burst.
 func (s *subscriber) beyondRoom(w store.Waiting) store.Waiting {
-	r := s.room.Load()
+	r := s.burst()
 	if r == nil {
 		return w
 	}

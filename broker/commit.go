@@ -37,7 +37,6 @@ type commit struct {
 	mailboxes     bool             // some of these sessions have a mailbox
 	changesLedger bool             // the ledger may count some of their messages
 	forLogs       int              // This many of the commands append to a Log, or trim one.
-	trims         []*subscriber    // those that get a message with slack: see addSlack
 	grants        []grant          // the room that messages of a burst have got
 	then          func(error)      // called with err at the end; may be nil
 	arrival       func(error)      // the same for Broker.Deliver
@@ -71,7 +70,7 @@ type afterCommit struct {
 	putRetained func(*store.Message)
 	// reconcileRetained stores again what concurrent publishers have left different in memory.
 	reconcileRetained func([]retaining)
-	// trim has the queue of a session cut back to its limit.
+	// trim has the queue of a session cut back to its bound.
 	trim func(*subscriber)
 	// passOn gives a delivery for an ended session to another member of its shared subscription.
 	passOn func(store.Delivery)
@@ -274,8 +273,10 @@ func (cm *commit) release(bt *batch) {
 	for _, g := range cm.grants {
 		g.end()
 	}
-	for _, sub := range cm.trims {
-		cm.env.afterCommit.trim(sub)
+	for _, sub := range cm.queued {
+		if sub.unchecked.Add(-1) == -1 {
+			cm.env.afterCommit.trim(sub)
+		}
 	}
 	if cm.err == nil && len(cm.retained) > 0 {
 		cm.env.afterCommit.reconcileRetained(cm.retained)
@@ -376,7 +377,7 @@ func (cm *commit) free() {
 	cm.queued = cm.queued[:0]
 	clear(cm.retained)
 	cm.retained = cm.retained[:0]
-	cm.staged, cm.arrival, cm.trims, cm.changesLedger = nil, nil, nil, false
+	cm.staged, cm.arrival, cm.changesLedger = nil, nil, false
 	cm.env, cm.c, cm.owedPubacks, cm.done, cm.err = nil, nil, 0, false, nil
 	cm.mailboxes, cm.then, cm.received, cm.committedAt = false, nil, time.Time{}, time.Time{}
 	cm.term, cm.forLogs, cm.paced, cm.isLazy, cm.grants = nil, 0, false, false, nil

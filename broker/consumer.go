@@ -10,6 +10,7 @@ import (
 
 	"github.com/uniomq/unio/internal/lib/fifo"
 	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/internal/lib/limits/queueroom"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
 )
@@ -89,6 +90,8 @@ func (c *Consumer) Ready() <-chan struct{} { return c.ready }
 // the extended slice. It does not wait. Only one goroutine may call it. Messages must not be
 // changed, but may be kept.
 func (c *Consumer) Next(dst []store.Delivery) []store.Delivery {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	if m := &c.mailbox; m.sub.Ref() != 0 {
 		n := len(dst)
 		dst = m.b.store.Next(m.sub.Ref(), c.cursor.Load(), dst)
@@ -97,15 +100,30 @@ func (c *Consumer) Next(dst []store.Delivery) []store.Delivery {
 			c.cursor.Store(dst[len(dst)-1].Ordinal)
 		}
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	for len(dst) < cap(dst) && c.memory.Len() > 0 {
-		d := *c.memory.At(0)
-		c.memory.Pop()
-		c.bytes -= d.Message.Size()
-		dst = append(dst, d)
+		dst = append(dst, c.pop())
 	}
 	return dst
+}
+
+// pop removes the oldest delivery in memory. mu is held.
+func (u *unstored) pop() store.Delivery {
+	d := *u.memory.At(0)
+	u.memory.Pop()
+	u.bytes -= d.Message.Size()
+	return d
+}
+
+// skip keeps Next from returning the stored deliveries up to an ordinal. It returns false if it is
+// too late for that one.
+func (c *Consumer) skip(ordinal uint64) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if ordinal <= c.cursor.Load() {
+		return false
+	}
+	c.cursor.Store(ordinal)
+	return true
 }
 
 // Waiting returns how many deliveries wait in memory, or are stored and not settled.
@@ -255,7 +273,7 @@ func (c *Consumer) judge(bt *batch, d *store.Delivery) DropCause {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.isFull(bt) || c.mailbox.full.Load() { // another member can get the message
+	if c.isFull(bt, d.QoS) || c.mailbox.full.Load() { // another member can get the message
 		return DropQueueFull
 	}
 	return delivered
@@ -265,25 +283,38 @@ func (c *Consumer) judge(bt *batch, d *store.Delivery) DropCause {
 func (c *Consumer) send(bt *batch, d *store.Delivery) DropCause {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.isFull(bt) {
+	if c.isFull(bt, d.QoS) {
 		return DropQueueFull
 	}
 	d.Message = bt.kept()
+	floor := c.mailbox.bound(bt.o).floor
+	if fate := bt.displace(d, floor, c.inMemory, c.dropOldest); fate != delivered {
+		return fate
+	}
 	c.memory.Push(*d)
 	c.bytes += d.Message.Size()
 	c.fetch(bt)
 	return delivered
 }
 
-// isFull reports whether no more messages may wait in memory. mu is held.
-func (c *Consumer) isFull(bt *batch) bool {
-	const overhead = 256 // bytes of a delivery besides its texts
-	if limit := c.mailbox.o.MaxMemory; limit > 0 &&
-		c.bytes+int64(c.memory.Len())*overhead >= limit {
+// inMemory returns what waits in memory. mu is held.
+func (u *unstored) inMemory() store.Waiting {
+	return store.Waiting{Messages: u.memory.Len(), Bytes: u.bytes}
+}
+
+// isFull reports whether no more messages at a QoS may wait in memory. mu is held.
+func (c *Consumer) isFull(bt *batch, qos byte) bool {
+	w := c.inMemory()
+	if limit := c.mailbox.o.MaxMemory; limit > 0 && queueroom.Memory.Weight(w) >= limit {
 		return true
 	}
-	l := c.mailbox.limit(bt.o)
-	return l.Messages > 0 && c.memory.Len() >= l.Messages || l.Bytes > 0 && c.bytes >= l.Bytes
+	return exceeds(w, c.mailbox.bound(bt.o).forQoS(qos).limit, 1)
+}
+
+// dropOldest drops the delivery that has waited longest in memory. mu is held.
+func (c *Consumer) dropOldest() {
+	m := c.pop().Message
+	c.mailbox.b.drop(c.mailbox.sub, DropQueueFull, m.Topic, m.ClientID)
 }
 
 // fetch implements target. It makes the batch signal Ready when it is flushed.

@@ -17,9 +17,9 @@ type Dates struct {
 // Dates returns a converter for the present. It is a cheaper [Broker.AcceptedAt] for many messages.
 func (l *Log) Dates() Dates { return l.consumer.mailbox.b.dates() }
 
-func (b *Broker) dates() Dates {
-	_, now := b.calendar.Now()
-	return Dates{now, b.calendar.History()}
+func (e *environment) dates() Dates {
+	_, now := e.calendar.Now()
+	return Dates{now, e.calendar.History()}
 }
 
 // Of returns what the present clock would have shown at a store.Message.Accepted. 0 stays 0.

@@ -137,6 +137,7 @@ func (a *away) clone() *away {
 	}
 	c.moving.Store(a.moving.Load())
 	c.tally.Store(a.tally.Load())
+	c.leftAt.Store(a.leftAt.Load())
 	return c
 }
 
@@ -155,6 +156,20 @@ func (st *sessionTable) saveDeadlines(sub *subscriber, a *away) <-chan error {
 	done := make(chan error, 1)
 	bt.commit.then = func(err error) { done <- err }
 	return done
+}
+
+// noteAbsence gives a date to an absence whose beginning the store does not know, as after a crash.
+// It counts from now, and outlasts the next restart.
+func (st *sessionTable) noteAbsence(sub *subscriber) {
+	isUndated := func(a *away) bool { return a != nil && a.since.IsZero() && a.leftAt.Load() == 0 }
+	if !isUndated(sub.away.Load()) || !st.Hold(sub) {
+		return
+	}
+	defer st.Release(sub)
+	if a := sub.away.Load(); isUndated(a) && st.mode.owns(sub) {
+		a.leftAt.Store(st.dates().Now)
+		st.saveDeadlines(sub, a)
+	}
 }
 
 // stageDetach stages that the client has left, with the dates of the deadlines.

@@ -120,10 +120,7 @@ func sendLocked(c *conn, bt *batch, d *store.Delivery) DropCause {
 			if full {
 				c.WantRoom()
 			}
-			if !c.queueInMemory(bt, d) {
-				return DropQueueFull
-			}
-			return delivered
+			return c.queueInMemory(bt, d)
 		}
 	}
 	// A packet that may differ from those of other receivers cannot use the shared frame.

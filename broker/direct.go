@@ -10,6 +10,7 @@ import (
 
 	"github.com/uniomq/unio/broker/internal/router"
 	"github.com/uniomq/unio/broker/internal/session"
+	"github.com/uniomq/unio/internal/lib/limits/queueroom"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -204,10 +205,12 @@ func (c *conn) beginDirect(bt *batch, w *direct, isStored bool) bool {
 	case d.QoS == 0:
 		isSent := c.sendKept(bt, &d)
 		c.noteDirectLeft(bt, &d, isSent)
-	case c.sess.Push(&d, store.Waiting{}):
-		c.pump(bt)
-	default:
+	case queueroom.Exceeds(queueroom.With(c.waitingInMemory(), d.Message.Size()),
+		c.memoryBound(bt.o).limit):
 		c.endDirect(w, errNoRoomForDirect)
+	default:
+		c.sess.Push(&d, &c.b.unstoredQueues)
+		c.pump(bt)
 	}
 	return true
 }

@@ -108,6 +108,7 @@ func (c *conn) finish(cause error, report bool) {
 		close(c.waits.gone)
 	}
 	if c.sess != nil {
+		c.sess.LeavePool()
 		c.b.counters.count(inFlight, -int64(c.sess.InFlight()))
 	}
 	c.Unlock()

@@ -5,22 +5,24 @@ import "github.com/uniomq/unio/store"
 // enqueue adds a delivery to the transaction, for the queue of a stored session. options are those
 // of the subscription, if there is one.
 func (bt *batch) enqueue(sub *subscriber, d store.Delivery, options byte) {
-	limit, box := sub.queueLimit(bt.o), sub.mailbox.Load()
+	var limit store.Limit
+	box := sub.mailbox.Load()
 	switch {
-	// The subscription is that of a feed, or of a mailbox that is closed for now. A client's limit
-	// must not drop their messages, so they get the far larger closedLimit.
+	case isFromFeed(&d): // A feed adds little at a time, and its cursor has passed the message.
+	// The mailbox is closed for now, and a client's limit must not drop its messages.
 	case box == nil && options&ownLimit != 0:
-		limit = closedLimit
-	case box == nil:
-		limit = bt.widenStored(sub, d.Message, limit)
-	case box.o.Exempt != nil && box.o.Exempt(d.Message):
-		limit = store.Limit{}
-	case box.o.Refuse && bt.arrival == nil: // capacity.overflows has decided already
-		limit = store.Limit{}
-	case box.o.Refuse: // it may be acknowledged already, so it is too late to refuse it
+		limit.Bytes = max(closedLimit.Bytes, bt.env.storeRoom(bt.o).Free)
+	case box != nil && box.o.Exempt != nil && box.o.Exempt(d.Message):
+	case box != nil && box.o.Refuse && bt.arrival == nil: // capacity.overflows has decided already
+	case box != nil && box.o.Refuse: // it may be acknowledged already, so it is too late to refuse
 		limit = closedLimit
 	default:
-		limit = bt.widenStored(sub, d.Message, box.limit(bt.o))
+		bound := sub.queueBound(bt.o)
+		if !bt.o.DropOldest { // Otherwise the operator wants the newest messages at any QoS.
+			bound = bound.forQoS(d.QoS)
+		}
+		limit = bt.withinRoom(sub, bound.floor, d.Message,
+			bt.widenStored(sub, d.Message, bound.limit))
 	}
 	bt.enqueueWithin(sub, d, limit)
 	bt.commit.mailboxes = bt.commit.mailboxes || box != nil

@@ -11,6 +11,7 @@ import (
 	"github.com/uniomq/unio/broker/internal/ledger"
 	"github.com/uniomq/unio/broker/internal/membudget"
 	"github.com/uniomq/unio/broker/internal/mount"
+	"github.com/uniomq/unio/internal/lib/limits/queueroom"
 	"github.com/uniomq/unio/store"
 )
 
@@ -30,6 +31,8 @@ type environment struct {
 	counters counters
 	memory   membudget.Budget
 	ledger   ledger.Ledger
+	// unstoredQueues has the queues of the sessions that are not stored.
+	unstoredQueues queueroom.Pool
 	// restoredAt is when sessions last came from the store: at the start, or with a shard.
 	restoredAt atomic.Pointer[time.Time]
 

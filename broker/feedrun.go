@@ -320,7 +320,7 @@ func (f *runningFeed) pageLimit(bt *batch) int {
 	qos := mqtt.SubscribeOptions(f.subscription.Options).QoS()
 	if c.sub.Ref() != 0 && qos > 0 {
 		queued = int(max(s.queuedUntil, c.cursor) - c.cursor)
-		if queueLimit := c.sub.queueLimit(bt.o).Messages; queueLimit > 0 {
+		if queueLimit := c.sub.clientBound(bt.o).assured().Messages; queueLimit > 0 {
 			limit = min(limit, max(queueLimit/4, 1)) // The rest is left for other subscriptions.
 		}
 		if queued >= min(feedWaiting, limit) || queued > 0 && s.queuedLarge {
@@ -501,7 +501,7 @@ func (f *runningFeed) enqueue(page heldPage) error {
 		for _, m := range page.Messages {
 			if m != nil {
 				page.delivery.Message = m
-				bt.enqueue(c.sub, page.delivery, ownLimit) // The queue must not drop it.
+				bt.enqueue(c.sub, page.delivery, 0)
 				size += m.Size()
 			}
 		}

@@ -516,9 +516,6 @@ func (c linkConn) takeMailbox() error {
 	cfg, p := c.sessionConfig(b.options.Load(), c.ns, at), &pe.Connect.Properties
 	// Mosquitto 2.0 exceeds the Receive Maximum of CONNECT, so it is not enforced.
 	cfg.ReceiveMaximum, cfg.AliasMaximum = 65535, 0
-	if sub.Ref() == 0 {
-		cfg.Queue = box.limit(b.options.Load())
-	}
 	if p.Has(mqtt.PropTopicAliasMaximum) {
 		cfg.AliasMaximum = p.TopicAliasMaximum
 	}

@@ -55,11 +55,12 @@ func (bt *batch) queueClearing(s match) {
 		return
 	}
 	// A full queue needs room for one copy for each of its values.
-	limit := box.limit(bt.o)
+	bound := box.bound(bt.o)
+	limit := bound.limit
 	limit.Messages = 2 * min(limit.Messages, math.MaxInt/2)
 	limit.Bytes = 2 * min(limit.Bytes, math.MaxInt64/2)
 	d.Message = markAsCopy(bt.kept())
-	bt.enqueueWithin(s.Key, d, limit)
+	bt.enqueueWithin(s.Key, d, bt.withinRoom(s.Key, bound.floor, d.Message, limit))
 	bt.commit.mailboxes = true
 }
 

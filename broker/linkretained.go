@@ -115,20 +115,23 @@ func (c linkConn) expectRetained(hasQueue bool) {
 // noteMissedRetained lets a connected Link make up for the delivery of a retained value that was
 // dropped for lack of room. It does nothing for other sessions.
 func (s *subscriber) noteMissedRetained(m *store.Message, d *store.Delivery) {
-	s.changePeer(func(c linkConn) {
-		if c.phase != session.Live || len(m.Payload) == 0 {
-			return
-		}
-		if c.backlog() == nil {
-			c.peer.queueEnd = c.peer.link.mailbox.newest.Load()
-			c.peer.paceTimer.Reset(0) // The queue may be empty by now, and no answer due.
-		}
-		search := backlog.Subscription{
-			Options: mqtt.SubscribeOptions(d.QoS).Bridged(), ID: d.SubscriptionID,
-			Serial: c.searchSerial(),
-		}
-		c.withBacklog().AddMissed(search, m)
-	})
+	s.changePeer(func(c linkConn) { c.noteMissedRetained(m, d) })
+}
+
+// noteMissedRetained is that of the session for a caller that holds the lock of c.
+func (c linkConn) noteMissedRetained(m *store.Message, d *store.Delivery) {
+	if c.phase != session.Live || len(m.Payload) == 0 {
+		return
+	}
+	if c.backlog() == nil {
+		c.peer.queueEnd = c.peer.link.mailbox.newest.Load()
+		c.peer.paceTimer.Reset(0) // The queue may be empty by now, and no answer due.
+	}
+	search := backlog.Subscription{
+		Options: mqtt.SubscribeOptions(d.QoS).Bridged(), ID: d.SubscriptionID,
+		Serial: c.searchSerial(),
+	}
+	c.withBacklog().AddMissed(search, m)
 }
 
 // noteQueuedRetained is called for a new retained message that goes through the stored queue.

@@ -53,9 +53,14 @@ type MailboxOptions struct {
 	// acknowledged is not lost if the process ends. Otherwise all messages are only in memory.
 	Stored bool
 	// MaxMessages and MaxBytes limit what waits. Zero: as for clients (Limits.MaxQueuedMessages and
-	// MaxQueuedBytes). None: no limit. If one is set, 4 GiB may wait while the mailbox is closed.
+	// MaxQueuedBytes). None: no limit. If one is set, at least 4 GiB may wait while the mailbox is
+	// closed.
 	MaxMessages int
 	MaxBytes    int64
+	// Floor, if it is not zero, also bounds the mailbox by room. Above so many messages or bytes, a
+	// mailbox that holds more than is still free displaces its oldest messages. With Refuse, the
+	// floor is the limit.
+	Floor store.Limit
 	// Refuse says what happens to a message at QoS 1 or 2 if the mailbox is full. Without Refuse,
 	// the mailbox does not get it, and the broker counts a drop. With Refuse, the broker does not
 	// accept the message from its publisher, who may send it again later. A v5 client gets the
@@ -98,12 +103,28 @@ const (
 	ownLimit   = 1 << 7
 )
 
-// closedLimit is for a mailbox with limits of its own while it is closed, as during a reload or a
-// failover. More may wait in it than for a client, and new messages must not be dropped for that.
+// closedLimit is the floor of a mailbox with limits of its own while it is closed, as during a
+// reload or a failover. More may wait in it than for a client, and new messages must not be dropped
+// for that.
 var closedLimit = store.Limit{Bytes: 4 << 30}
 
+// isClosedMailbox reports whether a session is such a mailbox.
+func (r *messageRouter) isClosedMailbox(sub *subscriber) bool {
+	if sub.mailbox.Load() != nil {
+		return false
+	}
+	// A Service gets its requests without a subscription.
+	return strings.HasPrefix(sub.key, serviceIDs) || sub.receiver.Load() >= forMailbox &&
+		slices.ContainsFunc(sub.filters.All(), func(filter string) bool {
+			s, ok := r.Find(sub, filter)
+			return ok && s.Options&ownLimit != 0 && !isFeedSubscription(s.Options)
+		})
+}
+
+const serviceIDs = "$service/"
+
 // ReservedIDs are the beginnings of client ids that clients cannot use.
-var ReservedIDs = []string{"$bridge/", flowIDs, "$service/"}
+var ReservedIDs = []string{"$bridge/", flowIDs, serviceIDs}
 
 // Errors of mailboxes.
 var (
@@ -143,7 +164,7 @@ func (o *MailboxOptions) subscriptions() []store.Subscription {
 		if o.StoreQoS0 {
 			all[i].Options |= storesQoS0
 		}
-		if o.MaxMessages != 0 || o.MaxBytes != 0 {
+		if o.MaxMessages != 0 || o.MaxBytes != 0 || o.Floor != (store.Limit{}) {
 			all[i].Options |= ownLimit
 		}
 	}
@@ -397,22 +418,6 @@ func (bt *batch) lentMessage() *store.Message {
 	return cmp.Or(msg.stored, &bt.lent)
 }
 
-// limit returns the limit for what waits. An option that is zero leaves the limit of clients, and
-// None becomes 0, which is no limit for the store.
-func (m *mailbox) limit(o *Options) store.Limit {
-	l := o.queueLimit()
-	if n := m.o.MaxMessages; n != 0 {
-		l.Messages = max(n, 0)
-	}
-	if n := m.o.MaxBytes; n != 0 {
-		l.Bytes = max(n, 0)
-	}
-	if l.Messages > 0 {
-		l.Messages += int(m.roomForCopies.Load())
-	}
-	return l
-}
-
 // arrived records a delivery that the store has put into the queue.
 func (m *mailbox) arrived(ordinal uint64, msg *store.Message) {
 	if m.log != nil {
@@ -477,7 +482,7 @@ func (m *mailbox) isFull(o *Options) bool {
 	if m.log != nil {
 		return m.log.Full()
 	}
-	limit := m.limit(o).Messages
+	limit := m.bound(o).limit.Messages
 	return limit > 0 && m.waiting() >= int64(limit)
 }
 

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/delay"
+	"github.com/uniomq/unio/internal/lib/limits/queueroom"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -106,6 +108,8 @@ type Options struct {
 	watched bool          // somebody observes packets
 	taps    []*Tap        // see Broker.Tap; never changed
 	delays  *delay.Parser // nil: Delay is nil
+	// queueFloor is that of the queues of clients. It is zero if the room does not bound them.
+	queueFloor store.Limit
 }
 
 // None means "none" in a field of Limits or ListenerOptions: no limit, or no topic aliases. Zero
@@ -124,11 +128,18 @@ type Limits struct {
 	MaxInflight int
 	// payload bytes in flight to a client; when they are reached, no other message is sent; none
 	MaxInflightBytes int64
-	// waiting messages of a session, without those in flight; the newest is dropped; 1000
+	// MaxQueuedMessages limits the waiting messages of a session, without those in flight. If it is
+	// zero, a queue takes each message at QoS 1 and 2 while there is room in the store or in
+	// QueueMemory. One that has over 1,000 messages, and alone holds more than is still free, stops
+	// growing: each new message displaces its oldest. After 30 days away, a session without an
+	// expiry takes no more than 1,000 messages or what it has.
 	MaxQueuedMessages int
 	MaxQueuedBytes    int64 // bytes of these messages; none
+	// QueueMemory is the room of all queues in memory, in bytes. One that ends with its connection
+	// takes at most 64 MiB. The default is an eighth of the memory of the cgroup or the host.
+	QueueMemory int64
 	// bytes that wait for the socket of a connection; more messages at QoS 0 are dropped; 1 MiB and
-	// then as many messages at QoS 0 as a queue takes, or 1000 if queues have no limit
+	// then as many messages at QoS 0 as MaxQueuedMessages says, or 1000
 	MaxBufferedBytes int
 	MaxKeepAlive     uint16        // seconds, of v5 clients; 65,535
 	MaxTopicLevels   int           // of topic names and filters; 201
@@ -162,8 +173,9 @@ type Limits struct {
 	// limits the shared ones among them, because any number of these can match one message; 1,000.
 	// A session keeps the subscriptions that it has, and may replace them.
 	MaxSubscriptions, MaxSharedSubscriptions int
-	// DropOldest makes the full queue of a client drop its oldest unsent message, not the new one.
-	DropOldest bool
+	// DropOldest makes the queue of a client drop its oldest unsent message at a limit, and not the
+	// new one. DropNewest makes a queue that has run out of room drop the new one.
+	DropOldest, DropNewest bool
 	// Timestamp adds the user property timestamp to deliveries: when the message was accepted.
 	Timestamp bool
 }
@@ -172,12 +184,14 @@ func (o *Options) setDefaults() {
 	o.extras = 0
 	// Only the default buffer takes extra messages at QoS 0. A configured size is exact.
 	if o.MaxBufferedBytes == 0 {
-		o.extras = cmp.Or(max(o.MaxQueuedMessages, 0), defaultQueue)
+		o.extras = cmp.Or(max(o.MaxQueuedMessages, 0), queueroom.SessionFloor)
+	}
+	o.queueFloor = store.Limit{}
+	if o.MaxQueuedMessages == 0 {
+		o.queueFloor.Messages = queueroom.SessionFloor
 	}
 	o.Limits.setDefaults()
 }
-
-const defaultQueue = 1000
 
 func (l *Limits) setDefaults() {
 	def(&l.MaxPacketSize, 2_000_000)
@@ -188,7 +202,7 @@ func (l *Limits) setDefaults() {
 	if l.MaxInflight < 0 || l.MaxInflight > math.MaxUint16 {
 		l.MaxInflight = math.MaxUint16
 	}
-	def(&l.MaxQueuedMessages, defaultQueue)
+	def(&l.QueueMemory, resources.Memory(0).Queues())
 	l.MaxQueuedMessages = max(l.MaxQueuedMessages, 0)
 	def(&l.MaxSubscriptions, 10_000)
 	def(&l.MaxSharedSubscriptions, 1000)

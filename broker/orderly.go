@@ -178,7 +178,7 @@ func (s *subscriber) fillsWhileAway(bt *batch) bool {
 	if s.Ref() == 0 || !bt.env.expectsReturn(s, bt.now) {
 		return false
 	}
-	limit := s.queueLimit(bt.o)
+	limit := s.clientBound(bt.o).assured()
 	w := s.beyondRoom(s.waitingIn(bt.env.store))
 	return exceeds(w, limit, 2) && !exceeds(w, limit, 1)
 }
@@ -204,12 +204,6 @@ func (c *conn) waiting() store.Waiting {
 	c.Lock()
 	defer c.Unlock()
 	return c.waitingInMemory()
-}
-
-// waitingInMemory returns the queue of a session that is not stored. The caller holds the lock of
-// c.
-func (c *conn) waitingInMemory() store.Waiting {
-	return store.Waiting{Messages: c.sess.Waiting(), Bytes: c.sess.WaitingBytes()}
 }
 
 // exceeds reports whether w has reached the nth part of a limit.

@@ -10,8 +10,9 @@ import (
 
 // A Pacer tells a program with a backlog when to wait for the subscribers of this broker: while a
 // client that would get a message has half of its queue yet to take, and is connected or has left
-// only seconds ago. It gives up on each subscriber that makes no room, so that such a one neither
-// holds up the program nor ends the pacing for others. Only one goroutine may use a Pacer.
+// only seconds ago. For a queue that is bounded by room, that is half of its floor. A Pacer gives
+// up on each subscriber that makes no room, so that such a one neither holds up the program nor
+// ends the pacing for others. Only one goroutine may use a Pacer.
 type Pacer struct {
 	broker    *Broker
 	timeout   time.Duration
@@ -53,9 +54,9 @@ func (p *Pacer) MustWait(m *store.Message) (wait bool) {
 // The configured limits always count, because a cluster has subscribers on other brokers, too.
 func (p *Pacer) Capacity(m *store.Message) int {
 	o := p.broker.options.Load()
-	least := messagesThatFit(o.queueLimit(), m)
+	least := messagesThatFit(queueBound{o.queueLimit(), o.queueFloor}.assured(), m)
 	eachSubscriber(p.broker, m, func(s *subscriber, _ bool) {
-		least = min(least, messagesThatFit(s.queueLimit(o), m))
+		least = min(least, messagesThatFit(s.clientBound(o).assured(), m))
 	})
 	return least
 }
@@ -109,5 +110,6 @@ func (s *subscriber) isCongested(bt *batch) bool {
 	if c == nil {
 		return s.mailbox.Load() == nil && s.fillsWhileAway(bt)
 	}
-	return c.ns.hasClients() && exceeds(s.beyondRoom(c.waiting()), s.queueLimit(bt.o), 2)
+	return c.ns.hasClients() &&
+		exceeds(s.beyondRoom(c.waiting()), s.clientBound(bt.o).assured(), 2)
 }

@@ -242,9 +242,9 @@ func (m *message) isRefusable() bool {
 }
 
 // quotaOf returns the Quota for the queue of a session, or nil.
-func (bt *batch) quotaOf(sub *subscriber) Quota {
+func (o *Options) quotaOf(sub *subscriber) Quota {
 	tenant := sub.Tenant()
-	if tenant == "" || bt.o.Limiter == nil || sub.mailbox.Load() != nil {
+	if tenant == "" || o.Limiter == nil || sub.mailbox.Load() != nil {
 		return nil
 	}
 	var own Quota
@@ -253,7 +253,7 @@ func (bt *batch) quotaOf(sub *subscriber) Quota {
 		own, listener = a.quota, a.client.Listener
 	}
 	if sub.conn.Load() == nil { // the limits may have changed since its client has left
-		if q, known := bt.o.Limiter.TenantQuota(tenant, listener); known {
+		if q, known := o.Limiter.TenantQuota(tenant, listener); known {
 			return q
 		}
 	}
@@ -274,7 +274,7 @@ func (bt *batch) wasCharged() bool {
 
 // refusesDelivery reports whether the Quota of a session has no room for bt.message.
 func (bt *batch) refusesDelivery(sub *subscriber) bool {
-	q := bt.quotaOf(sub)
+	q := bt.o.quotaOf(sub)
 	if q == nil || bt.wasCharged() {
 		return false
 	}
@@ -287,7 +287,7 @@ func (bt *batch) refusesDelivery(sub *subscriber) bool {
 
 // enqueueRetained is enqueue for a retained message. Beyond its Quota, the queue has room for one.
 func (bt *batch) enqueueRetained(sub *subscriber, d store.Delivery) {
-	q := bt.quotaOf(sub)
+	q := bt.o.quotaOf(sub)
 	fits := q == nil || q.Fits(Demand{Queued: d.Message.Size()})
 	bt.enqueue(sub, d, 0)
 	if !fits {

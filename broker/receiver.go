@@ -233,7 +233,7 @@ func (bt *batch) supersedeRetained(sub *subscriber) {
 // storeDelivery stages bt.delivery for the stored queue of a session, and returns its fate.
 func (bt *batch) storeDelivery(s match) DropCause {
 	sub := s.Key
-	if bt.lacksMemory(sub) {
+	if bt.lacksMemory(sub) || bt.takesNoMore(sub) {
 		return DropQueueFull
 	}
 	bt.delivery.Message = bt.kept()

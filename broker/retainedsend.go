@@ -97,7 +97,7 @@ func (c *conn) sendRetained(bt *batch) {
 	}
 	c.ns.role.sentRetained(bt, bl)
 	out := &bt.retainedOutput
-	chunk := chunkOf(c.sub.queueLimit(bt.o))
+	chunk := chunkOf(c.sub.clientBound(bt.o).assured())
 	*out = retainedOutput{c: c, bt: bt, maxCommands: bt.commands() + chunk}
 	if isDone := bl.Send(out, &bt.search); isDone {
 		c.waits.backlog = nil // An idle connection does not keep its memory.

@@ -282,14 +282,9 @@ func (s Session) Queue() (q Queue, err error) {
 	return q, err
 }
 
-// QueueLimit returns how much may wait for the client. A limit of 0 means that there is none.
-func (s Session) QueueLimit() store.Limit {
-	o := s.b.options.Load()
-	if box := s.sub.mailbox.Load(); box != nil {
-		return box.limit(o)
-	}
-	return s.sub.queueLimit(o)
-}
+// QueueLimit returns the limit that is set for what may wait for the client. A limit of 0 means
+// that there is none. [Session.QueueRoom] tells how far the queue can then grow.
+func (s Session) QueueLimit() store.Limit { return s.sub.queueBound(s.b.options.Load()).limit }
 
 // CountStored returns exactly how many messages the store has for the session. It reads them all.
 func (s Session) CountStored() (n int, _ error) {

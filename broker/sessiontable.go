@@ -371,6 +371,9 @@ func (st *sessionTable) restore(s store.Session) error {
 	if !s.AbandonedAt.IsZero() {
 		left.since = clock.Instant(s.AbandonedAt)
 	}
+	if !s.LeftAt.IsZero() {
+		left.leftAt.Store(s.LeftAt.UnixMilli())
+	}
 	left.resumeExpiry(s.ExpiresAt, seconds(s.Expiry))
 	sub.setRef(s.Ref)
 	st.ledger.MarkUncertain(sub)

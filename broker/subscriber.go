@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/filterset"
-	"github.com/uniomq/unio/broker/internal/headroom"
 	"github.com/uniomq/unio/broker/internal/mount"
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/broker/internal/sessiontable"
@@ -28,6 +27,9 @@ type subscriber struct {
 	receiver   atomic.Uint32 // This is the kind of its receiver, such as forClient.
 	state      sessiontable.State
 	hasSlot    bool // the session counts for MaxSessions; only the holder of the session may use it
+	// unchecked is how many more messages the stored queue may get before the trimmer looks at it.
+	// It is negative while a look is due.
+	unchecked atomic.Int32
 	// nil: the client is connected. Only the holder of the session changes it
 	away    atomic.Pointer[away]
 	filters filterset.Set // the filters of its subscriptions; any goroutine may use it
@@ -38,8 +40,8 @@ type subscriber struct {
 	limits atomic.Pointer[sessionLimits]
 	// meter is charged for the memory of the session. It is nil if nothing limits that.
 	meter atomic.Pointer[metering.Meter]
-	// room is nil until the queue gets a message of a burst.
-	room atomic.Pointer[headroom.Room]
+	// long is nil until the queue gets a message of a burst, or reaches its floor.
+	long atomic.Pointer[longQueue]
 }
 
 // Key implements sessiontable.Session and router.Session.
@@ -82,6 +84,8 @@ type away struct {
 	moving atomic.Bool
 	// due in the store, in nanoseconds since 1970, if it is from another run or broker; otherwise 0
 	recorded int64
+	// leftAt is the date for a since that is zero, in milliseconds since 1970. 0: it is not known
+	leftAt atomic.Int64
 
 	due      time.Time // when the session expires; zero: never
 	since    time.Time // when the connection ended; zero: before the start of the broker

@@ -56,7 +56,7 @@ func (t *terms) explain(p *mqtt.Properties, a *ack) {
 
 // sessionConfig returns the limits for the protocol state, from the options and from CONNECT.
 func (t *terms) sessionConfig(l *Options, ns *namespace, at store.Attached) session.Config {
-	cfg := session.Config{Received: at.Received, Queue: l.queueLimit(), ReceiveMaximum: 65535}
+	cfg := session.Config{Received: at.Received, ReceiveMaximum: 65535}
 	cfg.Window, cfg.WindowBytes = l.MaxInflight, l.MaxInflightBytes
 	if t.version == mqtt.V5 {
 		cfg.ReceiveMaximum = l.MaxInflight

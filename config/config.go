@@ -19,6 +19,9 @@ import (
 // NoLimit is the value of a count that has no limit.
 const NoLimit = -1
 
+// BoundedByRoom is the value of Config.MaxQueuedMessages without a max_queued_messages line.
+const BoundedByRoom = -1
+
 // Config is the whole configuration of one broker. [Default], [Load] and [Parse] return it with
 // every field set; a Config made by hand should start from Default.
 type Config struct {
@@ -49,7 +52,8 @@ type Config struct {
 	MaxInflightMessages uint16
 	// MaxInflightBytes limits the payload bytes of these messages; 0 for no limit.
 	MaxInflightBytes int64
-	// MaxQueuedMessages limits the messages that wait for one client; 0 for no limit.
+	// MaxQueuedMessages limits the messages that wait for one client; 0 for no limit, and
+	// BoundedByRoom for as many as there is room for.
 	MaxQueuedMessages int
 	// MaxQueuedBytes limits the payload bytes that wait for one client; 0 for no limit.
 	MaxQueuedBytes int64
@@ -119,8 +123,9 @@ type Config struct {
 	MessageSender bool
 	// TopicMetrics are the topic filters whose messages are counted for Prometheus.
 	TopicMetrics []string
-	// DropOldest makes a full queue drop its oldest message, not the new one.
-	DropOldest bool
+	// DropOldest makes a full queue drop its oldest message, and DropNewest the new one. Without
+	// either, it drops the new one at a limit, and its oldest when it has run out of room.
+	DropOldest, DropNewest bool
 	// SharedStrategies has round_robin, topic or client by share name, or by * for all others.
 	SharedStrategies map[string]string
 	// WildcardTemp reserves the filter # for the user wildcard, whose subscriptions last 20 s.

@@ -91,7 +91,7 @@ func TestDefaultIsLoopbackWithAnonymousClients(t *testing.T) {
 	cfg.Listeners = nil
 	want := &config.Config{
 		LocalOnly: true, MaxConnections: config.NoLimit, MaxClients: config.NoLimit,
-		MaxInflightMessages: 20, MaxQueuedMessages: 1000, MaxSubscriptions: 10000,
+		MaxInflightMessages: 20, MaxQueuedMessages: config.BoundedByRoom, MaxSubscriptions: 10000,
 		MaxSharedSubscriptions: 1000, CheckRetainSource: true, MaxPacketSize: 2_000_000,
 		RetainAvailable: true, SetTCPNoDelay: true, ConnectionMessages: true,
 		MaxUnauthenticated: 10000, ConnectTimeout: 10 * time.Second,

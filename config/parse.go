@@ -105,7 +105,8 @@ type target struct {
 // newParser returns a parser whose configuration has all default values.
 func newParser() *parser {
 	p := &parser{
-		table: options(), cfg: &Config{Log: Log{Facility: NoFacility}}, seen: map[string]bool{},
+		table: options(), seen: map[string]bool{},
+		cfg: &Config{Log: Log{Facility: NoFacility}, MaxQueuedMessages: BoundedByRoom},
 	}
 	for i := range p.table.all {
 		if o := &p.table.all[i]; o.Scope == Global {

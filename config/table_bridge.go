@@ -70,8 +70,8 @@ var bridgeOptions = []Option{
 	bridgeNumber("bridge_max_queued_messages", -1, math.MaxInt32, "messages", "-1",
 		"The maximum number of QoS 1 and 2 messages queued for the remote broker; 0 for no "+
 			"limit. With -1, the value of max_queued_messages applies. If that option is not "+
-			"set and persistence is on, the limit is 1000000 messages and 1 GiB. "+
-			"bridge_queue_full says what happens at the limit.",
+			"set, the bridge queues as many as there is room for, and with persistence at "+
+			"least 1000000 messages or 1 GiB. bridge_queue_full says what happens at the limit.",
 		func(b *Bridge) *int { return &b.MaxQueuedMessages }),
 	bridgeNumber("bridge_max_topic_alias", 0, math.MaxUint16, "aliases", "10",
 		"With MQTT 5.0, the number of topic aliases that the remote broker may use in the "+

@@ -190,9 +190,10 @@ var globalOptions = []Option{
 		"The maximum payload bytes queued for one client; 0 for no limit. Messages above the "+
 			"limit are dropped.",
 		func(c *Config) *int64 { return &c.MaxQueuedBytes }).lowest(),
-	brokerNumber("max_queued_messages", 0, 1<<31-1, "messages", "1000",
+	brokerNumber("max_queued_messages", 0, 1<<31-1, "messages", "",
 		"The maximum number of messages queued for one client, in addition to those in flight; 0 "+
-			"for no limit. Messages above the limit are dropped.",
+			"for no limit. Messages above the limit are dropped. Without this line, a queue takes "+
+			"each QoS 1 and 2 message while there is room: see docs/concepts.md.",
 		func(c *Config) *int { return &c.MaxQueuedMessages }).lowest(),
 	brokerNumber("max_shared_subscriptions", 0, 1<<31-1, "subscriptions", "1000",
 		"The number of shared subscriptions ($share) that one session may have; 0 for no limit. "+
@@ -349,11 +350,12 @@ var globalOptions = []Option{
 		"docs/messaging.md.",
 		func(c *Config) *bool { return &c.Presence }).fixed(),
 	{
-		Name: "queue_full", Kind: Word, Words: []string{"newest", "oldest"}, Default: "newest",
+		Name: "queue_full", Kind: Word, Words: []string{"newest", "oldest"},
 		Doc: "Which message the broker drops when a client's queue is full: the new message, or " +
-			"the oldest one in the queue.",
+			"the oldest one in the queue. Without this line, it drops the new one at a limit " +
+			"that you have set, and the oldest when a queue has run out of room.",
 		set: func(t *target, v value) error {
-			t.cfg.DropOldest = v.text == "oldest"
+			t.cfg.DropOldest, t.cfg.DropNewest = v.text == "oldest", v.text == "newest"
 			return nil
 		},
 	},

@@ -201,6 +201,8 @@ type Session struct {
 	// AbandonedAt is set if the client was connected when an earlier owner in a cluster lost the
 	// session. It is when a later owner got it.
 	AbandonedAt time.Time
+	// LeftAt is the time of the Detach of a session that never expires, if the store has kept it.
+	LeftAt time.Time
 	// Username and KnowsUser are those of the last Attach, if the store has kept them.
 	Username  string
 	KnowsUser bool

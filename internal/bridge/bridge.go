@@ -167,7 +167,7 @@ func (b *bridge) mailbox() broker.MailboxOptions {
 		ID: b.cfg.LocalClientID, Stored: !b.cfg.LocalCleanSession, Refuse: b.cfg.RefuseWhenFull,
 		StoreQoS0: b.cfg.StoreQoS0,
 	}
-	o.MaxMessages, o.MaxBytes = b.cfg.room.messages, b.cfg.room.bytes
+	o.MaxMessages, o.Floor = b.cfg.room.messages, b.cfg.room.floor
 	for _, l := range b.cfg.Topics {
 		if l.Out {
 			options := mqtt.SubscribeOptions(l.QoS).Bridged()

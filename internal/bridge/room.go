@@ -3,35 +3,28 @@ package bridge
 import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/lib/limits/queueroom"
+	"github.com/uniomq/unio/store"
 )
 
 // room is how much may wait for the other broker, as in broker.MailboxOptions.
 type room struct {
 	messages int
-	bytes    int64
+	floor    store.Limit
 }
 
-// roomOnDisk is for a queue on the disk for which the operator has set no limit. The limit for
-// clients is for memory, and would be reached within minutes of an outage.
-var roomOnDisk = room{messages: 1_000_000, bytes: 1 << 30}
-
-// roomOf returns the room of one of the bridges of cfg.
+// roomOf returns the room of one of the bridges of cfg. A queue on the disk has a far higher floor
+// than that of a client, which would be reached within minutes of an outage.
 func roomOf(b *config.Bridge, cfg *config.Config) room {
 	switch n := b.MaxQueuedMessages; {
 	case n == 0:
 		return room{messages: broker.None}
 	case n > 0:
 		return room{messages: n}
-	case !cfg.Persistence || b.LocalCleanSession:
+	case !cfg.Persistence || b.LocalCleanSession || cfg.MaxQueuedMessages != config.BoundedByRoom:
 		return room{}
+	case cfg.MaxQueuedBytes != 0:
+		return room{floor: store.Limit{Messages: queueroom.StoredFloor.Messages}}
 	}
-	// A program may set the field without a line.
-	if cfg.Origin("max_queued_messages", -1) != (config.Origin{}) ||
-		cfg.MaxQueuedMessages != config.Default().MaxQueuedMessages {
-		return room{}
-	}
-	if cfg.MaxQueuedBytes != 0 {
-		return room{messages: roomOnDisk.messages}
-	}
-	return roomOnDisk
+	return room{floor: queueroom.StoredFloor}
 }

@@ -5,16 +5,17 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/store"
 )
 
 func TestAQueueOnTheDiskIsLargeUnlessALineLimitsIt(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]room{
-		"":                             roomOnDisk,
+		"":                             {floor: store.Limit{Messages: 1_000_000, Bytes: 1 << 30}},
 		"persistence false":            {},
 		"cleansession true":            {},
 		"max_queued_messages 1000":     {},
-		"max_queued_bytes 5":           {messages: roomOnDisk.messages},
+		"max_queued_bytes 5":           {floor: store.Limit{Messages: 1_000_000}},
 		"bridge_max_queued_messages 7": {messages: 7},
 		"bridge_max_queued_messages 0": {messages: broker.None},
 	} {

@@ -3,6 +3,7 @@ package brokerpart
 import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 )
 
 // limits returns the limits of the engine that a configuration asks for. Where 0
@@ -15,6 +16,7 @@ func limits(cfg *config.Config) broker.Limits {
 		MaxInflightBytes:       cfg.MaxInflightBytes,
 		MaxQueuedMessages:      cfg.MaxQueuedMessages,
 		MaxQueuedBytes:         cfg.MaxQueuedBytes,
+		QueueMemory:            resources.Memory(cfg.MemoryLimit).Queues(),
 		MaxSubscriptions:       cfg.MaxSubscriptions,
 		MaxSharedSubscriptions: cfg.MaxSharedSubscriptions,
 		MaxKeepAlive:           cfg.MaxKeepAlive,
@@ -32,6 +34,7 @@ func limits(cfg *config.Config) broker.Limits {
 		AllowDuplicates:        cfg.AllowDuplicateMessages,
 		QueueQoS0:              cfg.QueueQoS0Messages,
 		DropOldest:             cfg.DropOldest,
+		DropNewest:             cfg.DropNewest,
 		Timestamp:              cfg.MessageTimestamp,
 	}
 	for _, n := range []*int{
@@ -41,6 +44,9 @@ func limits(cfg *config.Config) broker.Limits {
 		if *n == 0 {
 			*n = broker.None
 		}
+	}
+	if cfg.MaxQueuedMessages == config.BoundedByRoom {
+		limits.MaxQueuedMessages = 0
 	}
 	return limits
 }

@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"hash/maphash"
@@ -18,6 +19,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/sink"
 	"github.com/uniomq/unio/internal/lib/backoff"
+	"github.com/uniomq/unio/internal/lib/limits/queueroom"
 	"github.com/uniomq/unio/internal/lib/value"
 	"github.com/uniomq/unio/store"
 )
@@ -166,10 +168,19 @@ func (r *runner) mailbox() broker.MailboxOptions {
 	if r.f.tenant != "" {
 		memory, queued = r.f.bounds.unstored(), min(queued, r.f.bounds.queued())
 	}
+	// The room bounds the queue in each respect for which no limit is set.
+	floor := queueroom.StoredFloor
+	if r.a.MaxQueued > 0 {
+		floor.Messages = 0
+	}
+	if queued > 0 {
+		floor.Bytes = 0
+	}
 	return broker.MailboxOptions{
 		ID: r.id, Stored: true, Match: match, StoreQoS0: r.a.StoreQoS0, Tenant: r.f.tenant,
 		Once: len(filters) > 1, Exempt: r.isRetry,
-		MaxMessages: r.a.MaxQueued, MaxBytes: queued, MaxMemory: memory, Refuse: r.a.Refuse,
+		MaxMessages: cmp.Or(r.a.MaxQueued, broker.None), MaxBytes: cmp.Or(queued, broker.None),
+		Floor: floor, MaxMemory: memory, Refuse: r.a.Refuse,
 		Filters: append(r.inputs(filters), subscriptions(own...)...),
 	}
 }

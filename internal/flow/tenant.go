@@ -269,9 +269,9 @@ func checkForTenant(f *flowfile.Flow) error {
 			return errors.New("name: expected at most 64 letters, digits, _ and -")
 		case a.Workers > tenantWorkers:
 			return fmt.Errorf("workers: expected at most %d", tenantWorkers)
-		case a.MaxQueued > tenantQueued:
+		case a.MaxQueued == 0 || a.MaxQueued > tenantQueued:
 			return fmt.Errorf("max_queued_messages: expected at most %d", tenantQueued)
-		case a.MaxBytes > tenantQueueBytes:
+		case a.MaxBytes == 0 || a.MaxBytes > tenantQueueBytes:
 			return fmt.Errorf("max_queued_bytes: expected at most %d", tenantQueueBytes)
 		case a.Refuse:
 			return errors.New("queue_full: the flows of a tenant cannot refuse messages")

@@ -6,6 +6,8 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/limits/queueroom"
+	"github.com/uniomq/unio/store"
 )
 
 // queues adds up what waits for all clients. The engine has no counters for that, because they
@@ -75,6 +77,9 @@ func (w *waiting) add(s broker.Session) {
 	w.messages += int64(queue.Messages)
 	w.bytes += queue.Bytes
 	limit := s.QueueLimit()
+	if nearly(int64(queue.Messages), queueroom.SessionFloor) { // Any queue has room for fewer.
+		limit = queueroom.Tighter(limit, store.Limit{Messages: s.QueueRoom(queue.Waiting).Capacity})
+	}
 	if nearly(int64(queue.Messages), int64(limit.Messages)) || nearly(queue.Bytes, limit.Bytes) {
 		w.nearlyFull++
 	}

@@ -99,11 +99,13 @@ const (
 	flagWill
 	flagWillExpiry
 	// flagEpoch says that the epoch of an attached session is known; older versions have not stored
-	// it. Any other session has abandonedAt in that place, where releases up to 0.5.0 ignore it.
+	// it. Any other session has awaySince in that place, where releases up to 0.5.0 ignore it.
 	flagEpoch
 	// flagUser says that the username is known. It is that of the will, or else ends the record.
 	// So releases that do not know this flag still read the record.
 	flagUser
+	// flagLeft says that awaySince is the time of a Detach.
+	flagLeft
 )
 
 // appendSession appends the record of a session, without its subscriptions and its queue.
@@ -111,7 +113,7 @@ func appendSession(b []byte, s *session) []byte {
 	var flags byte
 	if s.attached {
 		flags |= flagAttached | flagEpoch
-	} else if s.abandonedAt != 0 {
+	} else if s.awaySince != 0 {
 		flags |= flagEpoch
 	}
 	if s.will != nil {
@@ -123,12 +125,15 @@ func appendSession(b []byte, s *session) []byte {
 	if s.knowsUser {
 		flags |= flagUser
 	}
+	if s.hasLeft {
+		flags |= flagLeft
+	}
 	b = binary.AppendUvarint(append(b, flags), uint64(s.expiry))
 	b = binary.AppendUvarint(wire.AppendTime(b, s.expires), s.uncertain)
 	if s.attached {
 		b = binary.AppendUvarint(b, s.epoch)
-	} else if s.abandonedAt != 0 {
-		b = binary.AppendUvarint(b, uint64(s.abandonedAt))
+	} else if s.awaySince != 0 {
+		b = binary.AppendUvarint(b, uint64(s.awaySince))
 	}
 	b = wire.AppendText(b, s.key)
 	if s.will != nil {
@@ -149,7 +154,7 @@ func decodeSession(ref store.Ref, p []byte) (*session, error) {
 	case s.attached:
 		s.epoch = d.Uint()
 	default:
-		s.abandonedAt = int64(d.Uint())
+		s.awaySince, s.hasLeft = int64(d.Uint()), flags&flagLeft != 0
 	}
 	s.key = d.Text()
 	if flags&flagWill != 0 {

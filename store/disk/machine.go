@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/wire"
 )
@@ -113,7 +114,7 @@ func (m *machine) attach(g *group, a *store.Attach, at *store.Attached) (*sessio
 	at.Ref = sess.ref
 	sess.attached, sess.epoch, sess.expires, sess.expiry, sess.will =
 		true, sh.state.epoch, time.Time{}, a.Expiry, a.Will
-	sess.abandonedAt = 0
+	sess.awaySince, sess.hasLeft = 0, false
 	sess.setUser(a.Username, a.KnowsUser)
 	g.sync = true
 	return sess, m.writeSession(g.batch, sess)
@@ -255,6 +256,9 @@ func (m *machine) detach(g *group, sess *session, c *store.Command) error {
 	sess.attached, sess.expiry, sess.expires = false, c.Expiry, time.Time{}
 	if c.Expiry != store.ExpiryNever {
 		sess.expires = c.At.Add(seconds(c.Expiry))
+	} else if sess.awaySince == 0 && c.At.UnixMilli() > 0 &&
+		(!m.isReplicated || m.entryLevel >= clusterlevel.Departures) {
+		sess.awaySince, sess.hasLeft = c.At.UnixMilli(), true
 	}
 	switch {
 	case c.WillAt.IsZero():

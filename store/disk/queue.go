@@ -53,7 +53,7 @@ func (m *machine) touch(b *pebble.Batch, sess *session) error {
 		return err
 	}
 	if sess.expiry == store.ExpiryNever && m.entryLevel >= clusterlevel.AbandonedSessions {
-		sess.abandonedAt = max(m.shards[sess.ref.Shard()].state.since.UnixMilli(), 0)
+		sess.awaySince = max(m.shards[sess.ref.Shard()].state.since.UnixMilli(), 0)
 	}
 	return m.writeSession(b, sess)
 }

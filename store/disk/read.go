@@ -3,6 +3,7 @@ package disk
 import (
 	"errors"
 	"math"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -178,13 +179,14 @@ func (s *Store) fill(w *window) (owner any, wake bool, err error) {
 			w.mu.Unlock()
 			return nil, false, nil // this owner no longer has the session
 		}
+		entries = slices.DeleteFunc(entries, func(e entry) bool { return e.ordinal <= w.loaded })
 		for _, e := range entries {
 			if e.state == store.Queued && e.ordinal <= w.sent.ordinal {
 				e.state = store.Sent
 			}
 			w.push(e)
 		}
-		w.loaded = end
+		w.loaded = max(w.loaded, end)
 		if len(entries) > 0 || w.loaded == w.visible {
 			w.reading = false
 			if len(entries) > 0 {
@@ -195,7 +197,7 @@ func (s *Store) fill(w *window) (owner any, wake bool, err error) {
 			w.mu.Unlock()
 			return owner, wake, nil
 		}
-		after, to = end, w.visible // there were only gaps, and new entries have come since
+		after, to = w.loaded, w.visible // there were only gaps, and new entries have come since
 		w.mu.Unlock()
 	}
 }

@@ -28,6 +28,12 @@ func (m *machine) resolve(c *store.Command) (bool, error) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	// A read that is under way must not bring back a delivery that is dropped before it is read.
+	if c.Op == store.Settle && w.attached && c.Ordinal == w.loaded+1 && c.Ordinal <= w.visible {
+		w.loaded = c.Ordinal
+	} else if read := w.find(c.Ordinal); read != nil { // It has brought it meanwhile.
+		return w.take(c, read), nil
+	}
 	return w.take(c, &e), nil
 }
 

@@ -21,15 +21,17 @@ type session struct {
 	knowsUser bool
 	// was attached when the epoch of the shard ended, and no command has changed it since
 	crashed     bool
+	hasLeft     bool   // awaySince is the time of a Detach.
 	mayHaveKeys bool   // may have other keys than its own record: see machine.remove
 	uncertain   uint64 // deliveries up to this ordinal may have been sent, without a record of it
-	// abandonedAt keeps the beginning of the epoch, in milliseconds since 1970, when crashed is
-	// cleared in a session that never expires. It is 0 for all others, and from the next attach on.
-	abandonedAt int64
-	will        *store.Will
-	received    map[uint16]uint64
-	queue       *queue  // nil until it is needed
-	window      *window // nil: the session was not attached in this process
+	// awaySince is when a session that never expires has lost its connection, in milliseconds since
+	// 1970: the time of its Detach, or the beginning of the epoch when crashed is cleared. It is 0
+	// for all others, and from the next attach on.
+	awaySince int64
+	will      *store.Will
+	received  map[uint16]uint64
+	queue     *queue  // nil until it is needed
+	window    *window // nil: the session was not attached in this process
 }
 
 func (s *session) expired(now time.Time) bool {
@@ -43,8 +45,10 @@ func (s *session) kept() store.Session {
 		Ref: s.ref, ClientID: id, MountPoint: point, Expiry: s.expiry, ExpiresAt: s.expires,
 		Will: s.will, Username: s.username, KnowsUser: s.knowsUser,
 	}
-	if s.abandonedAt != 0 {
-		kept.AbandonedAt = time.UnixMilli(s.abandonedAt)
+	if s.hasLeft {
+		kept.LeftAt = time.UnixMilli(s.awaySince)
+	} else if s.awaySince != 0 {
+		kept.AbandonedAt = time.UnixMilli(s.awaySince)
 	}
 	return kept
 }

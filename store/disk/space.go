@@ -128,6 +128,14 @@ func (s *Store) Space() (free, reserve uint64, ok bool) {
 	return free, s.o.Reserve, free > 0 || s.space.full.Load()
 }
 
+// QueueRoom returns how many more bytes queues may take beyond their floors. It leaves a margin
+// above the reserve, so that queues do not make the store full while it rewrites its tables. ok is
+// false if the volume does not tell.
+func (s *Store) QueueRoom() (bytes int64, ok bool) {
+	free, _, ok := s.Space()
+	return int64(free) - int64(s.space.enough()), ok
+}
+
 // enough returns the free space with which a full store has room again.
 func (m *spaceMonitor) enough() uint64 { return m.reserve + m.reserve/4 }
 

@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/uniomq/unio/internal/testkit/golden"
 	"github.com/uniomq/unio/store"
@@ -58,14 +59,29 @@ func TestAUsernameThatTheRecordCannotHaveIsNotKnown(t *testing.T) {
 
 func TestTheRecordOfAnAbandonedSessionKeepsItsFormat(t *testing.T) {
 	t.Parallel()
-	want := &session{key: "c", expiry: store.ExpiryNever, abandonedAt: 1_800_000_000_000}
+	want := &session{key: "c", expiry: store.ExpiryNever, awaySince: 1_800_000_000_000}
 	record := appendSession(nil, want)
 	now := hex.EncodeToString(record) + "\n"
 	if stored := golden.Read(t, "abandoned-level7.txt", []byte(now)); string(stored) != now {
 		t.Errorf("the record is now %s", now)
 	}
 	got, err := decodeSession(0, record)
-	if err != nil || got.abandonedAt != want.abandonedAt || got.key != want.key {
+	if err != nil || got.awaySince != want.awaySince || got.key != want.key {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
+	}
+}
+
+func TestTheRecordOfASessionThatHasLeftKeepsItsFormat(t *testing.T) {
+	t.Parallel()
+	left := time.UnixMilli(1_800_000_000_000)
+	record := appendSession(nil,
+		&session{key: "c", expiry: store.ExpiryNever, awaySince: left.UnixMilli(), hasLeft: true})
+	now := hex.EncodeToString(record) + "\n"
+	if stored := golden.Read(t, "left-level8.txt", []byte(now)); string(stored) != now {
+		t.Errorf("the record is now %s", now)
+	}
+	got, err := decodeSession(0, record)
+	if err != nil || !got.kept().LeftAt.Equal(left) || !got.kept().AbandonedAt.IsZero() {
+		t.Errorf("got %+v, %v", got, err)
 	}
 }

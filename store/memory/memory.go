@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/lib/limits/metering"
+	"github.com/uniomq/unio/internal/lib/limits/queueroom"
 	"github.com/uniomq/unio/store"
 )
 
@@ -28,6 +29,7 @@ type Store struct {
 	seed   maphash.Seed
 	closed atomic.Bool
 	shards [shards]shard
+	pool   queueroom.Pool
 }
 
 var _ store.Store = (*Store)(nil)
@@ -39,6 +41,7 @@ type shard struct {
 	last  uint64
 	byRef map[store.Ref]*session
 	byKey map[string]*session
+	pool  *queueroom.Pool
 	// by table and key; the data is immutable, and a table without keys is not here
 	values map[string]map[string][]byte
 }
@@ -47,6 +50,7 @@ type shard struct {
 func New() *Store {
 	s := &Store{seed: maphash.MakeSeed(), wake: func([]any) {}}
 	for i := range s.shards {
+		s.shards[i].pool = &s.pool
 		s.shards[i].byRef = make(map[store.Ref]*session)
 		s.shards[i].byKey = make(map[string]*session)
 		s.shards[i].values = make(map[string]map[string][]byte)
@@ -71,6 +75,9 @@ func (s *Store) orphaned(old *session) {
 // Full implements store.Store. It is always false, because the limit for memory is checked
 // elsewhere.
 func (s *Store) Full() bool { return false }
+
+// LongQueues returns about how many bytes the queues with over 1,000 messages take.
+func (s *Store) LongQueues() int64 { return s.pool.Weight() }
 
 // Close implements store.Store.
 func (s *Store) Close() error {
@@ -118,7 +125,9 @@ func (sh *shard) attach(n uint64, key string, a store.Attach) (at store.Attached
 		return store.Attached{}, ended
 	}
 	sh.last++
-	sess := &session{key: key, ref: store.Ref(sh.last*shards + n), owner: a.Owner, wakeable: true}
+	sess := &session{
+		key: key, ref: store.Ref(sh.last*shards + n), owner: a.Owner, wakeable: true, pool: sh.pool,
+	}
 	sess.useMeter(metering.MeterOf(a.Owner))
 	sh.byKey[key], sh.byRef[sess.ref] = sess, sess
 	return store.Attached{Ref: sess.ref}, ended
@@ -126,6 +135,7 @@ func (sh *shard) attach(n uint64, key string, a store.Attach) (at store.Attached
 
 func (sh *shard) remove(sess *session) {
 	sess.useMeter(nil)
+	sess.setWaiting(store.Waiting{})
 	delete(sh.byRef, sess.ref)
 	if sh.byKey[sess.key] == sess {
 		delete(sh.byKey, sess.key)
@@ -174,7 +184,7 @@ func (s *Store) Waiting(ref store.Ref) (store.Waiting, error) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	if sess := sh.byRef[ref]; sess != nil {
-		return store.Waiting{Messages: sess.waiting, Bytes: sess.bytes}, nil
+		return sess.waiting, nil
 	}
 	return store.Waiting{}, nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/uniomq/unio/internal/lib/fifo"
 	"github.com/uniomq/unio/internal/lib/limits/metering"
+	"github.com/uniomq/unio/internal/lib/limits/queueroom"
 	"github.com/uniomq/unio/store"
 )
 
@@ -25,13 +26,13 @@ type session struct {
 	grouped  bool // the queue has had a delivery of a shared subscription
 
 	queue    fifo.Queue[store.Delivery]
-	last     uint64 // ordinal of the newest delivery ever
-	lastID   uint16 // packet id of the newest delivery at QoS 1 or 2
-	sent     uint64 // deliveries up to this ordinal have been sent
-	waiting  int    // deliveries above sent
-	bytes    int64  // their size
+	last     uint64        // ordinal of the newest delivery ever
+	lastID   uint16        // packet id of the newest delivery at QoS 1 or 2
+	sent     uint64        // deliveries up to this ordinal have been sent
+	waiting  store.Waiting // the deliveries above sent
 	received map[uint16]uint64
 
+	pool  *queueroom.Pool // It counts the queue.
 	meter *metering.Meter // of the last owner, which is charged for the queue; may be nil
 }
 
@@ -113,8 +114,7 @@ func (s *session) apply(c *store.Command) (wake bool) {
 
 func (s *session) enqueue(c *store.Command) (wake bool) {
 	size := c.Delivery.Message.Size()
-	if c.Limit.Messages > 0 && s.waiting >= c.Limit.Messages ||
-		c.Limit.Bytes > 0 && s.waiting > 0 && s.bytes+size > c.Limit.Bytes {
+	if queueroom.Exceeds(queueroom.With(s.waiting, size), c.Limit) {
 		c.Dropped = true
 		return false
 	}
@@ -130,8 +130,7 @@ func (s *session) enqueue(c *store.Command) (wake bool) {
 	s.chargePlaces(1)
 	s.chargeMessage(&d)
 	s.grouped = s.grouped || d.Group != ""
-	s.waiting++
-	s.bytes += size
+	s.setWaiting(queueroom.With(s.waiting, size))
 	wake = s.owner != nil && s.wakeable
 	if wake {
 		s.wakeable = false
@@ -169,15 +168,15 @@ func (s *session) setSent(ordinal uint64) {
 	for o := s.sent + 1; o <= min(ordinal, s.last); o++ {
 		if d := s.at(o); d != nil {
 			d.State = store.Sent
-			s.unwait(d)
+			s.setWaiting(queueroom.Without(s.waiting, d.Message.Size()))
 		}
 	}
 	s.sent = max(s.sent, min(ordinal, s.last))
 }
 
-func (s *session) unwait(d *store.Delivery) {
-	s.waiting--
-	s.bytes -= d.Message.Size()
+func (s *session) setWaiting(w store.Waiting) {
+	s.pool.Change(s.waiting, w)
+	s.waiting = w
 }
 
 func (s *session) settle(ordinal uint64) {

@@ -25,7 +25,8 @@ type SharedMessage[S comparable] struct {
 type pass struct{ isForConnected, isLastResort bool }
 
 // passes is the order of preference: a connected member that has space, then an offline member
-// whose session queues the message, then a connected member beyond its full output.
+// whose session queues the message, then a connected member beyond its full output, or beyond the
+// floor of its queue.
 var passes = [...]pass{{isForConnected: true}, {}, {isForConnected: true, isLastResort: true}}
 
 // OfferToGroup delivers the message that work is routing to one member of a shared subscription,
@@ -36,8 +37,9 @@ func (r *Router[S, W]) OfferToGroup(
 ) (hasMembers bool) {
 	var loser S
 	var loss Outcome
+	hasLastResort := false
 	for _, p := range passes {
-		if p.isLastResort && loss.Result != OutputFull {
+		if p.isLastResort && !hasLastResort {
 			break
 		}
 		takes := func(s topic.Subscription[S]) bool {
@@ -51,6 +53,7 @@ func (r *Router[S, W]) OfferToGroup(
 			outcome := r.offerToMember(work, &m, s, Turn{g.Shared(), p.isLastResort})
 			if outcome.isLoss() {
 				loser, loss = s.Key, outcome
+				hasLastResort = hasLastResort || outcome.Result == OutputFull
 			}
 			return outcome.Result == Delivered
 		}

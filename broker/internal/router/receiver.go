@@ -46,7 +46,8 @@ type Turn struct {
 	// Group is the filter of the shared subscription. Another member may still take the message,
 	// so a Receiver refuses at once what it would drop later.
 	Group string
-	// IsLastResort says that no member has space in its output, so this one may exceed its own.
+	// IsLastResort says that no member has space in its output or below the floor of its queue, so
+	// this one may exceed its own.
 	IsLastResort bool
 }
 

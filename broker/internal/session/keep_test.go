@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/uniomq/unio/internal/lib/limits/queueroom"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -34,8 +35,8 @@ func TestOrphansAreUnacknowledgedMessages(t *testing.T) {
 	other := store.Delivery{PacketID: s.NextID(), QoS: 1}
 	s.Sent(&other, 1, store.Sent)
 	waits := &store.Message{Topic: "t", Payload: []byte("f")}
-	s.Push(&store.Delivery{QoS: 1, Message: waits}, store.Waiting{})
-	s.Push(&store.Delivery{QoS: 2, Group: "$share/g/t", Message: waits}, store.Waiting{})
+	s.Push(&store.Delivery{QoS: 1, Message: waits}, new(queueroom.Pool))
+	s.Push(&store.Delivery{QoS: 2, Group: "$share/g/t", Message: waits}, new(queueroom.Pool))
 	got := ""
 	for _, d := range s.Orphans() {
 		got += fmt.Sprintf("%d/%d %s %s%s%s; ", d.QoS, d.State, d.Message.Topic, d.Message.Payload,

@@ -7,6 +7,7 @@ import (
 
 	"github.com/uniomq/unio/internal/lib/fifo"
 	"github.com/uniomq/unio/internal/lib/limits/metering"
+	"github.com/uniomq/unio/internal/lib/limits/queueroom"
 	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -16,7 +17,6 @@ import (
 // messages that may be in flight: they were sent, and the client has not acknowledged them.
 type Outbound struct {
 	windowBytes  int64 // payload bytes that may be in flight; 0: no limit
-	limit        store.Limit
 	window       int32
 	lastID       uint16
 	aliasMaximum uint16
@@ -41,6 +41,7 @@ type used struct {
 	// deliveries that wait until the window is open; only for sessions that are not stored
 	queue       fifo.Queue[store.Delivery]
 	queuedBytes int64
+	pool        *queueroom.Pool // It counts the queue, and is nil before Push and after LeavePool.
 
 	aliases []string // by alias-1
 
@@ -219,22 +220,30 @@ func (u *used) done(f *flight) {
 	}
 }
 
-// Push adds a delivery at the end of the queue. If the queue has reached its limit, Push does not
-// add it, and returns false: the newest message is dropped.
-// room is added to the limit.
-func (o *Outbound) Push(d *store.Delivery, room store.Waiting) bool {
+// Push adds a delivery at the end of the queue. The pool counts the queue until LeavePool, and must
+// be the same in each call.
+func (o *Outbound) Push(d *store.Delivery, pool *queueroom.Pool) {
 	u := o.use()
-	n, size := o.Waiting(), d.Message.Size()
-	if o.limit.Messages > 0 && n-room.Messages >= o.limit.Messages ||
-		o.limit.Bytes > 0 && n > 0 && u.queuedBytes+size-room.Bytes > o.limit.Bytes {
-		return false
-	}
+	before := u.waiting()
 	u.queue.Push(*d)
-	u.queuedBytes += size
+	u.queuedBytes += d.Message.Size()
+	u.pool = pool
+	pool.Change(before, u.waiting())
 	if u.meter != nil {
 		u.meter.HoldMessage(metering.Buffered, d.Message)
 	}
-	return true
+}
+
+// LeavePool gives the room of the queue back. The messages stay, and no Push may follow.
+func (o *Outbound) LeavePool() {
+	if u := o.used; u != nil && u.pool != nil {
+		u.pool.Change(u.waiting(), store.Waiting{})
+		u.pool = nil
+	}
+}
+
+func (u *used) waiting() store.Waiting {
+	return store.Waiting{Messages: u.queue.Len(), Bytes: u.queuedBytes}
 }
 
 // Waiting returns the number of deliveries in the queue.
@@ -274,11 +283,15 @@ func (o *Outbound) Front() *store.Delivery {
 // Pop removes the delivery that Front returned.
 func (o *Outbound) Pop() {
 	u := o.used
+	before := u.waiting()
 	u.queuedBytes -= u.queue.At(0).Message.Size()
 	if u.meter != nil {
 		u.meter.ReleaseMessage(metering.Buffered, u.queue.At(0).Message)
 	}
 	u.queue.Pop()
+	if u.pool != nil {
+		u.pool.Change(before, u.waiting())
+	}
 	if u.queue.Len() == 0 {
 		// most queues stay empty after this, so free the memory
 		u.queue = fifo.Queue[store.Delivery]{}

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/uniomq/unio/internal/lib/limits/queueroom"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -149,26 +150,10 @@ func TestAcknowledgementsMayComeInAnyOrder(t *testing.T) {
 	}
 }
 
-func TestQueueKeepsOrderAndLimits(t *testing.T) {
-	s := New(Config{Window: 1, Queue: store.Limit{Messages: 3, Bytes: 10}})
-	push := func(payload string) bool {
-		m := &store.Message{Payload: []byte(payload)}
-		return s.Push(&store.Delivery{Message: m}, store.Waiting{})
-	}
-	if !push("larger than the whole limit") {
-		t.Fatal("a single message always fits")
-	}
-	if push("x") {
-		t.Fatal("the limit in bytes did not hold")
-	}
-	s.Pop()
+func TestQueueKeepsOrder(t *testing.T) {
+	s := New(Config{Window: 1})
 	for _, p := range []string{"a", "b", "c"} {
-		if !push(p) {
-			t.Fatalf("%q was refused below the limit", p)
-		}
-	}
-	if push("d") || s.Waiting() != 3 {
-		t.Fatal("the limit in messages did not hold")
+		s.Push(&store.Delivery{Message: &store.Message{Payload: []byte(p)}}, new(queueroom.Pool))
 	}
 	for _, p := range []string{"a", "b", "c"} {
 		if got := string(s.Front().Message.Payload); got != p {
@@ -182,9 +167,9 @@ func TestQueueKeepsOrderAndLimits(t *testing.T) {
 }
 
 func TestLongQueueGivesMemoryBackInOrder(t *testing.T) {
-	s := New(Config{Window: 1})
+	s, pool := New(Config{Window: 1}), new(queueroom.Pool)
 	for i := range 1000 {
-		s.Push(&store.Delivery{Ordinal: uint64(i), Message: &store.Message{}}, store.Waiting{})
+		s.Push(&store.Delivery{Ordinal: uint64(i), Message: &store.Message{}}, pool)
 	}
 	for i := range 1000 {
 		if s.Front().Ordinal != uint64(i) {
@@ -194,6 +179,23 @@ func TestLongQueueGivesMemoryBackInOrder(t *testing.T) {
 	}
 	if !reflect.ValueOf(s.used.queue).IsZero() {
 		t.Fatal("an empty queue holds memory")
+	}
+}
+
+func TestAPoolCountsALongQueueUntilItsSessionLeaves(t *testing.T) {
+	s, pool := New(Config{Window: 1}), new(queueroom.Pool)
+	for range queueroom.SessionFloor + 2 {
+		s.Push(&store.Delivery{Message: &store.Message{Topic: "t"}}, pool)
+	}
+	s.Pop()
+	want := queueroom.Memory.Weight(store.Waiting{Messages: s.Waiting(), Bytes: s.WaitingBytes()})
+	if pool.Weight() != want {
+		t.Errorf("the pool has %d bytes, want %d", pool.Weight(), want)
+	}
+	s.LeavePool()
+	s.Pop()
+	if pool.Weight() != 0 {
+		t.Errorf("the pool has %d bytes after the session has left", pool.Weight())
 	}
 }
 

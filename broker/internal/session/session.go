@@ -18,7 +18,6 @@ import (
 	"sync/atomic"
 
 	"github.com/uniomq/unio/internal/lib/limits/metering"
-	"github.com/uniomq/unio/store"
 )
 
 // Config holds the limits for a Session. They follow from CONNECT and from the broker's options.
@@ -31,8 +30,7 @@ type Config struct {
 	// payload bytes in flight to the client; when they are reached, no other message is sent; 0: no
 	// limit
 	WindowBytes      int64
-	SendAliasMaximum uint16      // number of topic aliases that the broker may use
-	Queue            store.Limit // limits the messages that wait until fewer are in flight
+	SendAliasMaximum uint16 // number of topic aliases that the broker may use
 	// Meter is charged for the messages that wait or are kept, until StopCharging. It may be nil.
 	Meter *metering.Meter
 }
@@ -68,7 +66,6 @@ func New(c Config) *Session {
 		Inbound: Inbound{limit: int32(c.ReceiveMaximum), aliasMaximum: c.AliasMaximum},
 		Outbound: Outbound{
 			window: int32(c.Window), windowBytes: c.WindowBytes, aliasMaximum: c.SendAliasMaximum,
-			limit: c.Queue,
 		},
 	}
 	if c.Meter != nil {

@@ -2,7 +2,6 @@ package api
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
 	"net"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/lib/clip"
 	"github.com/uniomq/unio/internal/lib/limits/fairbuf"
 	"github.com/uniomq/unio/internal/observe/eventlog/lastseen"
 	"github.com/uniomq/unio/internal/observe/eventlog/roster"
@@ -26,13 +24,10 @@ const (
 	lately      = 10 * time.Minute
 	flapping    = 5                // connections of one client in that time
 	rapid       = 30 * time.Second // for three takeovers
-	slowAt      = 0.8              // of max_queued_messages
 	mostOfAKind = 20
 	eventsToSee = 30_000
 	// eventsOfTenant is how many of eventsToSee may be of one tenant.
 	eventsOfTenant = 5000
-	// slowToSee is how many of the longest queues are looked at.
-	slowToSee = 500
 	// roomAgain is how long after its last drop a full store counts as over.
 	roomAgain = 30 * time.Second
 )
@@ -43,41 +38,6 @@ const closedInHandshake = "the client closed the connection during the handshake
 
 // deniedDrop is the cause of drops that are there as denials already.
 var deniedDrop = reason.Word(broker.DropUnauthorized)
-
-// slowClients returns those whose queue is nearly full, the longest first.
-func (o *Operations) slowClients(ctx context.Context) ([]Finding, error) {
-	most := o.Config().MaxQueuedMessages
-	if most <= 0 {
-		return nil, nil
-	}
-	q := clientQuery{
-		Paging: Paging{Limit: slowToSee}, Sort: "-queued", QueuedGt: int(slowAt * float64(most)),
-	}
-	page, err := o.list.here(ctx, &q)
-	if err != nil {
-		return nil, err
-	}
-	var all []Finding
-	for _, c := range page.Body.Items {
-		if isLog(c.ID) {
-			continue
-		}
-		text := fmt.Sprintf("%d messages are queued, and the limit is %d", c.Queued, most)
-		// A client that reads all that it is sent is not slow, but waits for more.
-		if window := int(o.Config().MaxInflightMessages); window > 0 && c.InFlight == window &&
-			c.Buffered == 0 && c.State == "connected" {
-			text += fmt.Sprintf("; it has not acknowledged the last %d, so no more are sent. If it "+
-				"acknowledges in batches, raise max_inflight_messages above the size of a batch",
-				window)
-		}
-		all = append(all, Finding{
-			Kind: "slow", Client: clip.End(c.ID, clip.Name), Tenant: c.Tenant, Count: c.Queued,
-			Unit: UnitQueued, User: clip.End(c.User, clip.Name), Address: hostOf(c.Address),
-			Text: text,
-		})
-	}
-	return worst(all), nil
-}
 
 // isLog reports whether an id is that of a stream's or a queue's log. It is no client, and its
 // feature reports what it loses.

@@ -14,6 +14,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/lib/limits/queueroom"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -158,6 +159,7 @@ type ClientDetail struct {
 
 	QueueLimit      int   `json:"queue_limit,omitempty" doc:"how many messages its queue holds; absent without a limit"`
 	QueueLimitBytes int64 `json:"queue_limit_bytes,omitempty" doc:"how many bytes its queue holds; absent without a limit"`
+	QueueByRoom     bool  `json:"queue_by_room,omitempty" doc:"queue_limit is an estimate from the room that is free, and the size of the queued messages"`
 }
 
 // Transport is what TLS or a proxy says about a client, as in broker.Transport.
@@ -200,7 +202,10 @@ func (l *clients) getHere(ctx context.Context, w Which) (*ClientDetail, error) {
 	out := &ClientDetail{Client: l.rowOf(c), Filters: []Subscription{}}
 	out.Internal, out.Expiry = part.IsMailbox(s), int64(s.Expiry())
 	limit := s.QueueLimit()
+	room := s.QueueRoom(store.Waiting{Messages: out.Queued, Bytes: out.QueuedBytes})
+	limit = queueroom.Tighter(limit, store.Limit{Messages: room.Capacity})
 	out.QueueLimit, out.QueueLimitBytes = limit.Messages, limit.Bytes
+	out.QueueByRoom = room.Capacity > 0 && room.Capacity == limit.Messages
 	for _, sub := range s.Subscriptions() {
 		out.Filters = append(out.Filters, subscriptionOf(sub))
 	}

@@ -67,11 +67,16 @@ func (o *Operations) newProblemChecks(a *admin.API) *problemChecks {
 	ofEvents := func(context.Context) ([]Finding, error) {
 		return append(o.unrest(), o.unsupported()...), nil
 	}
+	queues := &queueWatch{broker: o.Broker, list: o.list}
+	ofQueues := func(ctx context.Context) ([]Finding, error) {
+		cfg := o.Config()
+		return queues.problems(ctx, cfg.MaxQueuedMessages, int(cfg.MaxInflightMessages))
+	}
 	checks := &problemChecks{
 		node:    newCheck("node", 10*time.Second, ofNode),
 		events:  newCheck("events", 10*time.Second, ofEvents),
 		outages: newCheck("outages", 10*time.Second, o.list.missingClients),
-		queues:  newCheck("queues", 30*time.Second, o.slowClients),
+		queues:  newCheck("queues", 30*time.Second, ofQueues),
 		cluster: newCheck("cluster", 30*time.Second, o.ofCluster),
 	}
 	checks.cluster.asksNodes, checks.outages.asksNodes = true, true

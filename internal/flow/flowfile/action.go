@@ -25,8 +25,9 @@ type Action struct {
 	// same worker, so they stay in their order.
 	Workers int
 	OrderBy *lang.Expression // nil: the client id of the publisher
-	// MaxQueued is how many messages at QoS 1 and 2 wait at most. Refuse says that the broker then
-	// accepts no more messages for the flow.
+	// MaxQueued is how many messages at QoS 1 and 2 wait at most, and MaxBytes how many bytes. Zero
+	// means as many as there is room for. Refuse says that the broker accepts no more messages for
+	// a full queue.
 	MaxQueued int
 	MaxBytes  int64
 	Refuse    bool
@@ -49,8 +50,8 @@ type actionOptions struct {
 	Connector   string          `toml:"connector"`
 	Workers     int             `toml:"workers"`
 	OrderBy     string          `toml:"order_by"`
-	MaxQueued   int             `toml:"max_queued_messages"`
-	MaxBytes    amount.Bytes    `toml:"max_queued_bytes"`
+	MaxQueued   *int            `toml:"max_queued_messages"`
+	MaxBytes    *amount.Bytes   `toml:"max_queued_bytes"`
 	StoreQoS0   bool            `toml:"store_qos0"`
 	QueueFull   string          `toml:"queue_full"`
 	MaxAge      amount.Duration `toml:"max_age"`
@@ -67,7 +68,6 @@ func AllActionsHave(key string) bool {
 const (
 	maxWorkers      = 64
 	defaultWorkers  = 8
-	defaultQueued   = 1_000_000
 	defaultTimeout  = 30 * time.Second
 	defaultFullName = "drop"
 )
@@ -100,8 +100,8 @@ func (r *reader) action(f *Flow, name string, options toml.Primitive) *Action {
 	t := r.table(name, f.Statement, options)
 	defer t.end()
 	o := actionOptions{
-		Connector: Publish, Workers: defaultWorkers, MaxQueued: defaultQueued,
-		QueueFull: defaultFullName, Timeout: amount.Duration(defaultTimeout), MaxBytes: 1 << 30,
+		Connector: Publish, Workers: defaultWorkers, QueueFull: defaultFullName,
+		Timeout: amount.Duration(defaultTimeout),
 	}
 	a := &Action{}
 	if !t.Decode(&o) {
@@ -111,8 +111,7 @@ func (r *reader) action(f *Flow, name string, options toml.Primitive) *Action {
 		o.Name = o.Connector
 	}
 	*a = Action{
-		Name: o.Name, Connector: o.Connector, Workers: o.Workers, MaxQueued: o.MaxQueued,
-		Refuse: o.QueueFull == "refuse", MaxBytes: int64(o.MaxBytes),
+		Name: o.Name, Connector: o.Connector, Workers: o.Workers, Refuse: o.QueueFull == "refuse",
 		MaxAge: time.Duration(o.MaxAge), Timeout: time.Duration(o.Timeout),
 		StoreQoS0: o.StoreQoS0, FromEarliest: o.Start == "earliest",
 		StartStream: o.StartStream,
@@ -121,11 +120,15 @@ func (r *reader) action(f *Flow, name string, options toml.Primitive) *Action {
 	if o.Workers < 1 || o.Workers > maxWorkers {
 		t.Wrong("workers", "expected a number from 1 to %d", maxWorkers)
 	}
-	if o.MaxQueued < 1 {
-		t.Wrong("max_queued_messages", "expected a number from 1")
+	if o.MaxQueued != nil {
+		if a.MaxQueued = *o.MaxQueued; a.MaxQueued < 1 {
+			t.Wrong("max_queued_messages", "expected a number from 1")
+		}
 	}
-	if o.MaxBytes < 1 {
-		t.Wrong("max_queued_bytes", "expected a number from 1")
+	if o.MaxBytes != nil {
+		if a.MaxBytes = int64(*o.MaxBytes); a.MaxBytes < 1 {
+			t.Wrong("max_queued_bytes", "expected a number from 1")
+		}
 	}
 	if o.QueueFull != "drop" && o.QueueFull != "refuse" {
 		t.Wrong("queue_full", "expected drop or refuse, not %q", o.QueueFull)

@@ -281,9 +281,17 @@ func (f *Flow) Stage() *Action {
 		Connector: f.Mode.Name(), NeedsBirths: f.Statement.NeedsBirths(),
 	}
 	for _, a := range f.Actions {
-		stage.MaxQueued = max(stage.MaxQueued, a.MaxQueued)
-		stage.MaxBytes = max(stage.MaxBytes, a.MaxBytes)
+		stage.MaxQueued = looser(stage.MaxQueued, a.MaxQueued)
+		stage.MaxBytes = looser(stage.MaxBytes, a.MaxBytes)
 		stage.Refuse, stage.StoreQoS0 = stage.Refuse || a.Refuse, stage.StoreQoS0 || a.StoreQoS0
 	}
 	return stage
+}
+
+// looser returns the higher of two limits, of which zero stands for none.
+func looser[T int | int64](a, b T) T {
+	if a == 0 || b == 0 {
+		return 0
+	}
+	return max(a, b)
 }

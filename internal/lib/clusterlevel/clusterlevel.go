@@ -23,4 +23,6 @@ const (
 	// AbandonedSessions means that the replicas of a session that never expires keep the time at
 	// which it lost its connection together with its owner.
 	AbandonedSessions = 7
+	// Departures means that they also keep the time at which its client has left.
+	Departures = 8
 )

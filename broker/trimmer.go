@@ -1,0 +1,279 @@
+package broker
+
+import (
+	"math"
+	"sync"
+	"time"
+
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/limits/queueroom"
+	"github.com/uniomq/unio/internal/lib/sizes"
+	"github.com/uniomq/unio/store"
+)
+
+// A stored queue that drops its oldest messages accepts new ones beyond its bound, and the trimmer
+// settles the oldest soon after. So a replica need not read a queue to apply a command: see ADR 103
+// and 167.
+
+const (
+	trimPause = 10 * time.Millisecond
+	// With DropOldest, the newest message is dropped after all beyond this slack.
+	slackMessages, slackBytes = 100_000, 64 << 20
+	// maxUnchecked is how many messages a short queue gets between two looks of the trimmer.
+	maxUnchecked = 1000
+)
+
+// trimChunk is how many messages the trimmer reads at once. It keeps the last one of them.
+func trimChunk() int { return sizes.Choose("trimmed messages", 64, 2) }
+
+// trimmer cuts stored queues back to their bounds.
+type trimmer struct {
+	*environment
+	sessions *sessionTable
+
+	mu    sync.Mutex
+	grown map[*subscriber]bool
+	added chan struct{}
+}
+
+// add has the trimmer look at the queue of a session.
+func (t *trimmer) add(sub *subscriber) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.grown == nil {
+		t.grown = make(map[*subscriber]bool)
+		t.added <- struct{}{} // it has room: take follows a receive
+	}
+	t.grown[sub] = true
+}
+
+func (t *trimmer) take() map[*subscriber]bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	all := t.grown
+	t.grown = nil
+	return all
+}
+
+// addSlack raises the limit of the delivery that was staged last, for a client with DropOldest.
+func (bt *batch) addSlack(sub *subscriber) {
+	cmd := &bt.commit.tx.Commands[bt.commands()-1]
+	l := cmd.Limit
+	if l.Messages > 0 {
+		l.Messages += min(slackMessages, math.MaxInt-l.Messages)
+	}
+	if l.Bytes > 0 {
+		l.Bytes += min(slackBytes, math.MaxInt64-l.Bytes)
+	}
+	cmd.Limit = bt.withinRoom(sub, bt.o.queueFloor, cmd.Delivery.Message, l)
+	// The limit may be new since the trimmer has last looked.
+	if n := sub.unchecked.Load(); n > 0 && sub.queueLimit(bt.o) != (store.Limit{}) {
+		sub.unchecked.CompareAndSwap(n, 0)
+	}
+}
+
+func (t *trimmer) run() {
+	for {
+		select {
+		case <-t.ctx.Done():
+			return
+		case <-t.added:
+		}
+		var committed sync.WaitGroup
+		for sub := range t.take() {
+			if t.ctx.Err() == nil {
+				t.check(sub, &committed)
+			}
+		}
+		committed.Wait() // or the next round would count the same messages
+		clock.Sleep(t.ctx, trimPause)
+	}
+}
+
+// A cut says how far the trimmer cuts a queue back.
+type cut struct {
+	sub *subscriber
+	// limit is that of a client with DropOldest, or zero.
+	limit store.Limit
+	// room has no floor unless the queue may lose messages to weigh no more than weight.
+	room   queueroom.Room
+	weight int64
+}
+
+// isDue reports whether a queue that has w must lose its oldest message.
+func (c *cut) isDue(w store.Waiting) bool {
+	return queueroom.Exceeds(c.sub.beyondRoom(w), c.limit) || c.room.Overflows(w, c.weight)
+}
+
+// check looks at the queue of a session, trims it if it must, and decides when to look again.
+func (t *trimmer) check(sub *subscriber, committed *sync.WaitGroup) {
+	arrived := max(-int(sub.unchecked.Swap(0)), 0)
+	o, w := t.options.Load(), sub.waitingIn(t.store)
+	bound, c := sub.queueBound(o), cut{sub: sub}
+	if o.DropOldest && sub.mailbox.Load() == nil {
+		c.limit = bound.limit
+	}
+	unchecked := uncheckedBelow(bound.floor, w, o)
+	if (unchecked == 0 || c.isDue(w)) && t.sessions.router.isClosedMailbox(sub) {
+		return // Its bound is not known until it is opened.
+	}
+	long := sub.long.Load()
+	if unchecked > 0 {
+		if long != nil {
+			long.backstop.Store(nil)
+		}
+		if c.limit == (store.Limit{}) {
+			sub.unchecked.Add(unchecked)
+		}
+		t.trim(&c, w, committed)
+		return
+	}
+
+	t.sessions.noteAbsence(sub)
+	room, long := t.roomOf(sub, o, bound.floor, w), sub.withLongQueue()
+	weight := room.Medium.Weight(w)
+	if long.backstop.Load() == nil {
+		// No queue shrinks for lack of room, so it keeps what it had before these messages.
+		long.kept = weight - int64(min(arrived, w.Messages))*(weight/int64(w.Messages))
+	}
+	c.weight = max(room.Ceiling(w), long.kept)
+	if !o.DropNewest {
+		c.room = room
+	}
+	left := t.trim(&c, w, committed)
+	isStuck := room.Overflows(left, c.weight)
+	switch {
+	case isStuck && o.DropNewest:
+		long.kept = room.Medium.Weight(left)
+		long.backstop.Store(&store.Limit{Messages: left.Messages})
+	case isStuck: // The next round tries again, and the backstop must not follow the queue.
+		long.kept = c.weight
+		long.backstop.CompareAndSwap(nil, new(room.Backstop(left)))
+	default:
+		long.kept = room.Medium.Weight(left)
+		long.backstop.Store(new(room.Backstop(left)))
+	}
+}
+
+// uncheckedBelow returns how many more messages a queue can get before it may exceed its floor.
+func uncheckedBelow(floor store.Limit, w store.Waiting, o *Options) int32 {
+	n := int64(maxUnchecked)
+	if floor.Messages > 0 {
+		n = min(n, int64(floor.Messages-w.Messages))
+	}
+	if floor.Bytes > 0 && w.Messages > 0 {
+		n = min(n, (floor.Bytes-w.Bytes)/int64(o.MaxPacketSize))
+	}
+	return int32(max(n, 0))
+}
+
+// trim drops the oldest unsent messages of a queue that has w, as long as the cut is due. It
+// returns what the queue then has. Messages of feeds are never dropped.
+func (t *trimmer) trim(c *cut, w store.Waiting, committed *sync.WaitGroup) store.Waiting {
+	sub := c.sub
+	if !c.isDue(w) || !t.sessions.Hold(sub) {
+		return w
+	}
+	defer t.sessions.Release(sub)
+	after, hasBegun := sub.lastTaken(), false
+	// Mostly one message must go, and it may be large.
+	for size := min(2, trimChunk()); ; size = min(2*size, trimChunk()) {
+		// A store reports its own failure.
+		page, _ := t.store.Peek(sub.Ref(), after, make([]store.Delivery, 0, size))
+		more, n := len(page) == size, 0
+		for ; n < len(page)-1; n++ { // the newest message always stays
+			d := &page[n]
+			if !hasBegun && d.State == store.Queued {
+				// This comes after Peek: what is sent meanwhile can only shorten the queue.
+				w, hasBegun = sub.waitingIn(t.store), true
+			} else if hasBegun && d.Ordinal != after+1 { // the client has overtaken us
+				t.add(sub)
+				w, more = sub.waitingIn(t.store), false
+				break
+			}
+			if hasBegun && !c.isDue(w) {
+				more = false
+				break
+			}
+			after = d.Ordinal
+			if hasBegun && !isFromFeed(d) {
+				w = queueroom.Without(w, d.Message.Size())
+			}
+		}
+		if !t.dropUnsent(sub, page[:n], committed) {
+			return sub.waitingIn(t.store)
+		}
+		if !more {
+			return w
+		}
+	}
+}
+
+// lastTaken returns an ordinal up to which the trimmer has nothing to drop. So it need not search
+// through what is deleted already. The caller holds s.
+func (s *subscriber) lastTaken() uint64 {
+	if c := s.conn.Load(); c != nil {
+		c.Lock()
+		defer c.Unlock()
+		return c.cursor
+	}
+	trimmedTo := s.withLongQueue().trimmedTo
+	if box := s.mailbox.Load(); box != nil && box.consumer != nil {
+		return max(box.consumer.cursor.Load(), trimmedTo)
+	}
+	return trimmedTo
+}
+
+// dropUnsent settles those deliveries that were not sent, except those of feeds, whose cursors have
+// passed them. The store then counts these as sent, so they no longer use up the limit. It returns
+// false if a connected client has yet to get one that stays.
+func (t *trimmer) dropUnsent(
+	sub *subscriber, all []store.Delivery, committed *sync.WaitGroup,
+) bool {
+	bt := t.newBatch()
+	defer bt.finish(nil)
+	defer func() { // an event may panic
+		if v := recover(); v != nil {
+			t.reportPanic(&Client{ID: sub.clientID(), Partial: true}, v, nil)
+		}
+	}()
+	c, box := sub.conn.Load(), sub.mailbox.Load()
+	if c != nil {
+		c.Lock()
+		defer c.Unlock()
+		defer c.pump(bt)
+	}
+	for _, d := range all {
+		isDroppable := d.State == store.Queued && !isFromFeed(&d)
+		switch {
+		case c != nil && d.Ordinal <= c.cursor, c == nil && !isDroppable:
+			continue
+		case !isDroppable:
+			return false
+		case c != nil:
+			c.cursor = d.Ordinal
+			if pe, isLink := c.ns.role.(*peer); isLink && d.Retain {
+				pe.queued.noteTaken(&d)
+				linkConn{c, pe}.noteMissedRetained(d.Message, &d)
+			}
+		case box != nil && box.consumer != nil && !box.consumer.skip(d.Ordinal):
+			continue
+		}
+		bt.stage().Settle(sub.Ref(), d.Ordinal)
+		if bt.commit.then == nil {
+			committed.Add(1)
+			bt.commit.then = func(error) { committed.Done() }
+			// A crash may bring the message back, which costs less than a sync. A cluster would
+			// hold such a transaction back, and with it the next round.
+			bt.commit.isLazy = !t.mode.inCluster()
+		}
+		if box != nil {
+			box.left(d.Ordinal)
+		}
+		sub.withLongQueue().trimmedTo = d.Ordinal
+		sub.overflowed(t.options.Load())
+		t.ledger.Dequeued(sub, d.Message)
+		t.drop(sub, DropQueueFull, d.Message.Topic, d.Message.ClientID)
+	}
+	return true
+}
