@@ -41,6 +41,7 @@ type Broker struct {
 	quotas      quotas
 	retained    retainedMessages
 	wills       willPublisher
+	willRecords willRecords
 	orphans     orphanQueue
 	trimmer     trimmer
 	cluster     member // It has no Cluster unless it is the mode.
@@ -75,7 +76,7 @@ func New(o Options) (*Broker, error) {
 func Make() *Broker {
 	b := &Broker{wheel: wheel.New()}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
-	b.mode = &alone{router: &b.router, retained: &b.retained}
+	b.mode = &alone{router: &b.router, retained: &b.retained, willRecords: &b.willRecords}
 	b.connectParts()
 	b.setOptions(Options{})
 	b.engine.NewRound = func() netio.Round { return new(round) }
@@ -119,6 +120,7 @@ func (b *Broker) connectParts() {
 		environment: env, router: &b.router, capacity: &b.capacity, quotas: &b.quotas,
 		retained: b.retained.shards,
 	}
+	b.willRecords = willRecords{environment: env, publisher: &b.wills}
 	b.capacity = capacity{environment: env, router: &b.router}
 	b.orphans = orphanQueue{environment: env, added: make(chan struct{}, 1)}
 	b.sessions = sessionTable{
@@ -174,7 +176,12 @@ func (b *Broker) Start(o Options) error {
 	}
 	b.restoredAt.Store(new(time.Now()))
 	b.MeasureQueues()
-	b.deliverAll(left) // The wills that the timers publish are later than these messages.
+	b.deliverAll(left) // All wills are later than these messages.
+	if !b.mode.inCluster() {
+		if err := b.willRecords.publishLeft(); err != nil {
+			return err
+		}
+	}
 	b.wg.Go(b.orphans.run)
 	b.wg.Go(b.sessions.runTimers)
 	b.wg.Go(func() { b.wheel.Run(b.ctx) })

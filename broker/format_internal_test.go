@@ -2,6 +2,7 @@ package broker
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"reflect"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"github.com/uniomq/unio/broker/internal/lookup"
 	"github.com/uniomq/unio/broker/internal/relay"
 	"github.com/uniomq/unio/broker/internal/session"
+	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/testkit/golden"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -55,5 +57,30 @@ func TestAMoveRecordKeepsItsFormat(t *testing.T) {
 	now := fmt.Appendf(nil, "%s %x\n", moveTable, moveRecord(1<<63|7, 300))
 	if was := golden.Read(t, "move-1.txt", now); !bytes.Equal(was, now) {
 		t.Errorf("got %s, want %s", now, was)
+	}
+}
+
+func TestAWillRecordKeepsItsFormat(t *testing.T) {
+	t.Parallel()
+	want := store.Will{Delay: 3, Expiry: 60, HasExpiry: true, Message: &store.Message{
+		Topic: "lamp/status", Payload: []byte("offline"), Properties: []byte{1, 1},
+		ClientID: "lamp", Username: "joe", Listener: "plain", QoS: 1, Retain: true,
+	}}
+	now := fmt.Appendf(nil, "%x %x\n", willRecordKey(300), encodeWillRecord(&want))
+	var key, data []byte
+	was := string(golden.Read(t, "will-1.txt", now))
+	if _, err := fmt.Sscanf(was, "%x %x", &key, &data); err != nil {
+		t.Fatal(err)
+	}
+	got, err := decodeWillRecord(string(key), data)
+	if err != nil || got.record != 300 || !reflect.DeepEqual(got.Will, want) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+	if _, err := decodeWillRecord(string(key), data[:9]); err == nil {
+		t.Error("a record that is cut short was read")
+	}
+	data[0]++
+	if err := format.Tables()[format.WillTable](data); !errors.Is(err, format.ErrNewer) {
+		t.Errorf("a newer record gives %v", err)
 	}
 }

@@ -93,7 +93,29 @@ type routingMode interface {
 type alone struct {
 	router          *messageRouter
 	retained        *retainedMessages
+	willRecords     *willRecords
 	pendingRemovals sessiontable.Removals
+}
+
+func (a *alone) claim(context.Context, *conn, *login) error {
+	a.willRecords.awaitLeft()
+	return nil
+}
+
+func (a *alone) accept(_ context.Context, c *conn, sub *subscriber) error {
+	// A stored session has its will in the store already.
+	if w := c.will(); w != nil && sub.Ref() == 0 {
+		a.willRecords.write(w)
+	}
+	return nil
+}
+
+func (a *alone) endWill(c *conn, sub *subscriber, w *will) {
+	if w == nil {
+		a.willRecords.discard(c.will())
+		return
+	}
+	c.b.wills.publishWill(w, sub)
 }
 
 func (a *alone) removals(string) *sessiontable.Removals { return &a.pendingRemovals }
@@ -103,28 +125,25 @@ func (*alone) discardStored(store.Ref)                  {}
 func (*alone) delegate(context.Context, *conn, *mqtt.Connect, []byte, *login) error {
 	return nil
 }
-func (*alone) claim(context.Context, *conn, *login) error       { return nil }
-func (*alone) accept(context.Context, *conn, *subscriber) error { return nil }
-func (*alone) attached(*conn, *subscriber)                      {}
-func (*alone) release(*conn)                                    {}
-func (*alone) owns(*subscriber) bool                            { return true }
-func (*alone) termOf(*subscriber) *ownership.Term               { return nil }
-func (*alone) awake(context.Context)                            {}
-func (*alone) reference(Door) string                            { return "" }
-func (*alone) subscribed(*subscriber, string)                   {}
-func (*alone) unsubscribed(*subscriber, string)                 {}
-func (*alone) notePresence(*subscriber)                         {}
-func (*alone) inCluster() bool                                  { return false }
-func (*alone) ownedShards() (store.ShardSet, uint64)            { return store.AllShards, 0 }
-func (*alone) storeSkips(byte)                                  {}
-func (*alone) endWill(c *conn, sub *subscriber, w *will)        { c.b.wills.publishWill(w, sub) }
-func (*alone) beginWill(string) func()                          { return nil }
-func (*alone) announce(*batch, bool) bool                       { return false }
-func (*alone) mayRoute(*conn, *batch, bool) (bool, error)       { return false, nil }
-func (*alone) mayRetain(*conn, *batch) (bool, error)            { return false, nil }
-func (*alone) order(*conn, *batch, *mqtt.Publish)               {}
-func (*alone) sendParcels(*batch, *conn)                        {}
-func (*alone) awaitOutbox(*commit, *atomic.Int32, func(error))  {}
-func (*alone) committed(*commit)                                {}
+func (*alone) attached(*conn, *subscriber)                     {}
+func (*alone) release(*conn)                                   {}
+func (*alone) owns(*subscriber) bool                           { return true }
+func (*alone) termOf(*subscriber) *ownership.Term              { return nil }
+func (*alone) awake(context.Context)                           {}
+func (*alone) reference(Door) string                           { return "" }
+func (*alone) subscribed(*subscriber, string)                  {}
+func (*alone) unsubscribed(*subscriber, string)                {}
+func (*alone) notePresence(*subscriber)                        {}
+func (*alone) inCluster() bool                                 { return false }
+func (*alone) ownedShards() (store.ShardSet, uint64)           { return store.AllShards, 0 }
+func (*alone) storeSkips(byte)                                 {}
+func (*alone) beginWill(string) func()                         { return nil }
+func (*alone) announce(*batch, bool) bool                      { return false }
+func (*alone) mayRoute(*conn, *batch, bool) (bool, error)      { return false, nil }
+func (*alone) mayRetain(*conn, *batch) (bool, error)           { return false, nil }
+func (*alone) order(*conn, *batch, *mqtt.Publish)              {}
+func (*alone) sendParcels(*batch, *conn)                       {}
+func (*alone) awaitOutbox(*commit, *atomic.Int32, func(error)) {}
+func (*alone) committed(*commit)                               {}
 
 func (*alone) runOnOne(ctx context.Context, _ string, run func(context.Context)) { run(ctx) }

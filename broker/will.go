@@ -17,6 +17,7 @@ import (
 type will struct {
 	client *Client // whose it is
 	store.Will
+	record uint64 // This is its number in willRecords, or 0 if they do not have it.
 }
 
 // Errors of wills for which a client is refused.
@@ -176,6 +177,7 @@ func (ws *willPublisher) publishWill(w *will, sub *subscriber) {
 		default:
 			ws.routeWill(bt, w.client, sub, m, 0)
 		}
+		bt.deleteWillRecord(w)
 		if arrived != nil {
 			bt.afterOutbox(ws.mode.termOf(sub), arrived)
 		}

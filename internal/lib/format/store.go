@@ -1,5 +1,7 @@
 package format
 
+import "errors"
+
 // The tables of the store that a start reads, and the versions of their values.
 const (
 	BanTable = "bans"
@@ -60,6 +62,10 @@ const (
 	// The values describe the mailboxes and logs that are kept without a definition.
 	RetiredTable = "retired"
 	Retired      = Version(1)
+
+	// The values are the wills of clean sessions. They are binary, and begin with their version.
+	WillTable = "wills"
+	Will      = Version(1)
 )
 
 // The tables that may be large. Their values are checked when they are read.
@@ -97,7 +103,15 @@ func Tables() map[string]func(data []byte) error {
 		FlowBirthTable:    FlowBirth.checkJSON, ConsoleTable: Console.checkJSON,
 		LogTable: Log.checkJSON, FlowSourceTable: FlowSource.checkJSON,
 		RetiredTable: Retired.checkJSON, BridgeTransferTable: BridgeTransfer.checkJSON,
+		WillTable: Will.checkFirstByte,
 	}
 }
 
 func (v Version) checkJSON(data []byte) error { return v.Unmarshal(data, new(any)) }
+
+func (v Version) checkFirstByte(data []byte) error {
+	if len(data) == 0 {
+		return errors.New("expected a format version, but the value is empty")
+	}
+	return v.Reads(int(data[0]))
+}

@@ -35,6 +35,35 @@ func TestTheWillOfACleanSessionOutlastsItsNode(t *testing.T) {
 	}
 }
 
+func TestTheWillOfACleanSessionOutlastsASingleBroker(t *testing.T) {
+	for _, c := range []struct {
+		fault          plan.Action
+		at             float64
+		isOnline, want bool
+	}{
+		{plan.Kill, 10, false, true},
+		{plan.Kill, 1.5, false, false},
+		{plan.PowerCut, 10, false, false},
+		{plan.PowerCut, 10, true, true},
+		{plan.PowerCut, 20, false, true},
+	} {
+		s := newStage()
+		subscribe(s.join(persistent), "a/#", 1)
+		device := s.join(plain)
+		if c.isOnline {
+			online := publish(device, 1, 1)
+			online.Topic, online.Retain = "status", true
+		}
+		device.Will = publish(device, 1, 0)
+		device.Will.IsWill, device.Will.Answered = true, never
+		s.fault(c.fault, 0, c.at, c.at+1)
+		leave(device, c.at, history.Dropped)
+		if got, counts := namesOf(s); (got == string(lost)) != c.want {
+			t.Errorf("%+v gives %q and %v", c, got, counts)
+		}
+	}
+}
+
 func TestTheStatusMustNameWhyAClientWaits(t *testing.T) {
 	for problem, want := range map[history.Problem]history.Rule{
 		{Kind: "store"}:                       "",

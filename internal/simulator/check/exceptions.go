@@ -98,7 +98,6 @@ var exceptions = []predicate{
 		if !m.setup.IsCluster(v.site) {
 			storedBy = min(storedBy, first.Acked+3*moment)
 		}
-		const lazySync = 15 * time.Second
 		isUnsynced := m.had(first.Acked, min(v.at, first.Acked+lazySync+moment), plan.PowerCut) &&
 			first.Connection != v.delivery.Connection
 		return isUnconfirmed || isResumed || isUnsynced ||

@@ -67,10 +67,8 @@ func (m *model) newestWrite(at place, before time.Duration) (newest *publication
 		if !p.retain || !p.certain || p.latest >= before || m.mayBeDroppedOnTheWay(p) {
 			continue
 		}
-		// A message at QoS 0 is not synced at once, and a single broker does not store the will of
-		// a clean session.
-		isStored := p.message.Acknowledged() ||
-			p.message.IsWill && (p.message.Connection.Persistent || m.setup.IsCluster(p.site))
+		// A message at QoS 0 is not synced at once.
+		isStored := p.message.Acknowledged() || p.message.IsWill
 		isDurable := isStored && p.qos > 0 ||
 			m.calm(p.site, p.earliest, p.latest+2*while)
 		if isDurable && (newest == nil || newest.earliest < p.earliest) {

@@ -71,9 +71,31 @@ func (tl *timeline) disturbedWillDue(site int, ended, delay time.Duration) time.
 func (f *fanOut) isWillSafe(p *publication, due time.Duration) bool {
 	conn := p.message.Connection
 	mayBeDropped := f.couldNotStore(conn.Sent, due) || f.had(conn.Sent, due, plan.SlowHook)
-	return (conn.Persistent || f.hasHolders(conn, due)) && p.qos > 0 && !mayBeDropped &&
-		f.smallQueueFor(p) == nil && !f.hasUncertainDate(due)
+	isKept := conn.Persistent || f.hasHolders(conn, due) || f.hasWillRecord(conn, due)
+	return isKept && p.qos > 0 && !mayBeDropped && f.smallQueueFor(p) == nil &&
+		!f.hasUncertainDate(due)
 }
+
+// hasWillRecord reports whether a single broker must have had the will of a clean session on its
+// disk until a time. It writes the will lazily, but before all that the client publishes.
+func (tl *timeline) hasWillRecord(conn *history.Connection, until time.Duration) bool {
+	if tl.setup.IsCluster(conn.Client.Site) {
+		return false
+	}
+	isSynced := func(m *history.Message) bool {
+		return m.Connection == conn && m.Sends == 1 && m.Retain && m.Acknowledged() && !m.IsWill
+	}
+	if slices.ContainsFunc(conn.Client.Messages, isSynced) {
+		return true
+	}
+	written := conn.Answered + 2*time.Second
+	return !tl.had(conn.Sent, until, diskFaults...) && !tl.had(conn.Sent, until, plan.Pause) &&
+		!tl.had(conn.Sent, written, processEnds...) &&
+		!tl.had(conn.Sent, written+lazySync, plan.PowerCut, plan.Blackout)
+}
+
+// lazySync is how long a single broker may leave a write without a sync if nobody waits for it.
+const lazySync = 15 * time.Second
 
 // hasHolders reports whether some node must have had the will of a clean session in its memory
 // until a time. In a cluster two other nodes have a copy, unless the client has connected in a
