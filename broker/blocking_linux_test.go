@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"testing"
 
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -151,6 +152,45 @@ func TestGoneReportsClientsThatHaveHungUp(t *testing.T) {
 		asked <- struct{}{}
 		if !<-answer {
 			t.Error("a client that hung up is there")
+		}
+	}
+}
+
+// TestAClientThatHasLeftAMessageIsNotGone has the message arrive with CONNECT, and later behind
+// another packet. The end of a large one is still in the socket when CONNACK meets a reset.
+func TestAClientThatHasLeftAMessageIsNotGone(t *testing.T) {
+	t.Parallel()
+	for _, size := range []int{1, 20 << 10} {
+		for _, isLate := range []bool{false, true} {
+			asked, answer := make(chan struct{}), make(chan bool)
+			b, dial := serveSockets(t, Options{Authenticator: authenticator(func(gone func() bool) {
+				asked <- struct{}{}
+				<-asked
+				answer <- gone()
+			})}, isLate)
+			first := (&mqtt.Connect{ClientID: "c", CleanStart: true}).Append(nil, mqtt.V311)
+			rest := (&mqtt.Pingreq{}).Append(nil, mqtt.V311)
+			rest = (&mqtt.Publish{Topic: []byte("t"), Payload: make([]byte, size), Retain: true}).
+				Append(rest, mqtt.V311)
+			rest = (&mqtt.Disconnect{}).Append(rest, mqtt.V311)
+			if !isLate {
+				first, rest = append(first, rest...), nil
+			}
+			nc := dial()
+			if _, err := nc.Write(first); err != nil {
+				t.Fatal(err)
+			}
+			<-asked
+			if _, err := nc.Write(rest); err != nil {
+				t.Fatal(err)
+			}
+			_ = nc.Close()
+			asked <- struct{}{}
+			if <-answer {
+				t.Errorf("a client that has left %d bytes is gone (late: %t)", size, isLate)
+			}
+			testenv.Until(t, "the message is retained",
+				func() bool { return b.Retained().Get("t") != nil })
 		}
 	}
 }

@@ -109,6 +109,7 @@ func (c *conn) connect(
 	in := &login{
 		Reader:   handshake.NewReader(c, memory, c.b.options.Load().MaxConnectSize),
 		deadline: deadline, rechecks: rechecks, loginPackets: loginPacketPool.Get().(*loginPackets),
+		connContext: connContext{c},
 	}
 	defer in.release()
 	if err := c.takeTicket(in); err != nil {
@@ -121,7 +122,7 @@ func (c *conn) connect(
 	if ended := c.followConnect(&in.connect); ended != nil {
 		defer func() { ended(err) }()
 	}
-	ctx := handshake.NewContext(connContext{c}, deadline)
+	ctx := handshake.NewContext(in, deadline)
 	defer ctx.End()
 	if err := c.admitClient(ctx, in, frame); err != nil {
 		c.Refuse(err)
@@ -142,7 +143,7 @@ func (c *conn) connect(
 	if c.claim() != 0 {
 		c.keepConnect(in.connect)
 	}
-	return in.Unread(), nil
+	return in.endInput(), nil
 }
 
 // readConnect reads and decodes CONNECT, and fills in the Client. It returns the whole packet.

@@ -204,8 +204,8 @@ func (b *Broker) HasMoved(clientID, mountPoint string) bool {
 
 // checkCurrent returns an error if a later connection has the client id, or if another broker has
 // passed on the client, and the client has left that one. Its CONNECT has come late, and must not
-// take the session from the client's next connection.
-func (c *conn) checkCurrent(ctx context.Context) error {
+// take the session from the client's next connection. One that has left a message is still served.
+func (c *conn) checkCurrent(ctx context.Context, in *login) error {
 	if c.claim() != 0 && !c.holdsClaim() {
 		return sessiontable.ErrSuperseded
 	}
@@ -215,10 +215,14 @@ func (c *conn) checkCurrent(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, homeTime)
 	defer cancel()
-	if !c.b.cluster.Waits(ctx, f.node, f.number) {
+	if c.b.cluster.Waits(ctx, f.node, f.number) {
+		return nil
+	}
+	// The other broker may only be silent, so the search must not wait for the end of the input.
+	if c.Net().SetDeadline(time.Now().Add(longWait)) != nil || !in.hasLeftMessage() {
 		return errLeft
 	}
-	return nil
+	return c.Net().SetDeadline(in.deadline)
 }
 
 // checkServices returns an error if the client has come to a broker with a Service that this one

@@ -155,10 +155,20 @@ func (x connContext) Value(key any) any {
 // returns false. Gone does not wait, and returns false if the system cannot tell. One that has let
 // a client wait should call Gone before it begins expensive work.
 //
+// A client may publish and leave without waiting for CONNACK. It does not count as gone during its
+// login, because its messages depend on the result.
+//
 // ctx does not end when the client closes the connection. A check that has begun must be finished
 // and counted. Otherwise an attacker could guess passwords, and hide failed attempts by closing the
 // connection.
 func Gone(ctx context.Context) bool {
 	c, _ := ctx.Value(connKey{}).(*conn)
-	return c != nil && (c.Stopped() || c.HungUp())
+	switch {
+	case c == nil:
+		return false
+	case c.Stopped():
+		return true
+	}
+	in, _ := ctx.Value(loginKey{}).(*login)
+	return c.HungUp() && (in == nil || !in.hasLeftMessage())
 }

@@ -20,6 +20,37 @@ type login struct {
 	ticket   *ticket         // It is nil unless the connection has moved here.
 	term     *ownership.Term // It counts this login, or is nil.
 	*loginPackets
+	connContext
+
+	// mu lets the goroutines of a hook call Gone, which reads ahead. It guards isOver.
+	mu     sync.Mutex
+	isOver bool
+}
+
+type loginKey struct{}
+
+// Value makes a login the context of its connection, in which Gone also finds the login.
+func (l *login) Value(key any) any {
+	if key == (loginKey{}) {
+		return l
+	}
+	return l.connContext.Value(key)
+}
+
+// hasLeftMessage reports whether a client that has hung up has sent a PUBLISH after its CONNECT.
+func (l *login) hasLeftMessage() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.isOver && l.FindPublish()
+}
+
+// endInput returns the bytes that the client has sent after CONNECT and AUTH. The login reads no
+// more after that.
+func (l *login) endInput() []byte {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.isOver = true
+	return l.Unread()
 }
 
 // loginPackets are the packets of one login. They are large, and of no use after it.
@@ -33,6 +64,7 @@ var loginPacketPool = sync.Pool{New: func() any { return new(loginPackets) }}
 // release is the last step of a login, whatever its result. A move of the session's shard then no
 // longer waits for the login, and its packets must not be used any more.
 func (l *login) release() {
+	l.endInput()
 	l.term.EndLogin()
 	*l.loginPackets = loginPackets{}
 	loginPacketPool.Put(l.loginPackets)
@@ -48,9 +80,9 @@ func (e *environment) countPacket(r *handshake.Reader, frame []byte, err error) 
 	return nil
 }
 
-// checkPresence returns an error if the client has left during its login.
+// checkPresence returns an error if the client has left during its login, without a message.
 func (c *conn) checkPresence(ctx context.Context, in *login) error {
-	if err := c.checkCurrent(ctx); err != nil {
+	if err := c.checkCurrent(ctx, in); err != nil {
 		return err
 	}
 	return in.Probe(in.deadline)

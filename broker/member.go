@@ -63,7 +63,7 @@ type memberBatch struct {
 // claim makes c the one connection of the cluster with its client id. It may wait long, and fails
 // if the client has left or has a later connection.
 func (m *member) claim(ctx context.Context, c *conn, in *login) error {
-	if err := c.checkCurrent(ctx); err != nil {
+	if err := c.checkCurrent(ctx, in); err != nil {
 		return err
 	}
 	x, key, stored := c.withExtra(), c.sessionKey(), c.expiry > 0

@@ -85,3 +85,37 @@ func proxied(t *testing.T, owner *sized) []byte {
 	}
 	return got
 }
+
+// deserted is a Cluster whose other brokers have lost all clients that they have passed on.
+type deserted struct{ Cluster }
+
+func (deserted) Waits(context.Context, uint64, uint64) bool { return false }
+
+func TestAClientThatHasLeftItsProxyIsServedOnlyForAMessage(t *testing.T) {
+	t.Parallel()
+	for _, hasMessage := range []bool{false, true} {
+		refused := make(chan error, 1)
+		b := newBroker(t, Options{Events: Events{
+			Refused:      func(_ *Client, err error) { refused <- err },
+			Disconnected: func(*Client, error) { refused <- nil },
+		}})
+		b.cluster.Cluster = deserted{}
+		l := testenv.Listen(t)
+		serveOn(t, b, l)
+		testenv.Until(t, "the listener is served",
+			func() bool { return b.connections.listenerOf(l) != nil })
+		proxy, owner := net.Pipe()
+		b.ServeConn(l, &forwardedConn{Conn: owner, remote: l.Addr(), local: l.Addr()})
+		sent := (&mqtt.Connect{ClientID: "c", CleanStart: true}).Append(nil, mqtt.V311)
+		if hasMessage {
+			p := mqtt.Publish{Topic: []byte("t"), Payload: []byte("21"), Retain: true}
+			sent = p.Append(sent, mqtt.V311)
+		}
+		go func() { _, _ = io.Copy(io.Discard, proxy) }()
+		_, _ = proxy.Write((&mqtt.Disconnect{}).Append(sent, mqtt.V311))
+		err := testenv.Receive(t, refused)
+		if has := b.Retained().Get("t") != nil; has != hasMessage || (err == nil) != hasMessage {
+			t.Errorf("with a message (%t) it has ended with %v, retained: %t", hasMessage, err, has)
+		}
+	}
+}

@@ -93,7 +93,7 @@ func (st *sessionTable) admit(
 	if sub.mailbox.Load() != nil || st.router.isParked(sub) {
 		return errReservedID
 	}
-	if err := c.checkCurrent(ctx); err != nil { // The wait for the session may have been long.
+	if err := c.checkCurrent(ctx, in); err != nil { // The wait for the session may have been long.
 		return err
 	}
 	// Nobody can change the session now. In a cluster this would be too late, after the claim.

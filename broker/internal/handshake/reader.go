@@ -50,16 +50,38 @@ func (r *Reader) Unread() []byte { return r.unread }
 // Inject makes p the first bytes of the input. Nothing may have been read yet.
 func (r *Reader) Inject(p []byte) { r.unread = slices.Clip(p) }
 
-// Probe returns an error if the client has closed the connection. It then sets the deadline of the
-// socket again.
+// Probe returns an error if the client has closed the connection, and has left no message. It then
+// sets the deadline of the socket again.
 func (r *Reader) Probe(deadline time.Time) error {
 	if err := r.source.Net().SetDeadline(time.Now().Add(time.Millisecond)); err != nil {
 		return err
 	}
-	if err := r.read(); err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+	err := r.read()
+	if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) && !r.FindPublish() {
 		return err
 	}
 	return r.source.Net().SetDeadline(deadline)
+}
+
+// FindPublish reports whether a PUBLISH is among the packets that Next has not returned yet. It
+// reads as far as it must, within the limit, and Unread keeps those bytes. Unless the client has
+// closed the connection, it may wait until the deadline of the socket.
+func (r *Reader) FindPublish() bool {
+	for next := 0; ; {
+		rest := r.unread[next:]
+		if len(rest) > 0 && mqtt.Type(rest[0]>>4) == mqtt.PUBLISH {
+			return true
+		}
+		frame, _, err := mqtt.Split(rest, r.limit)
+		switch {
+		case err != nil:
+			return false
+		case frame != nil:
+			next += len(frame)
+		case int64(len(r.unread)) >= int64(r.limit) || r.read() != nil:
+			return false
+		}
+	}
 }
 
 // First returns CONNECT. If the client speaks another protocol, First recognizes that by the first

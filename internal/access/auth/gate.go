@@ -45,7 +45,8 @@ var errNoTurn = fmt.Errorf("wait for the check of the password: %w", mqtt.Server
 // can then not take all processors or all memory from the connected clients. Client addresses take
 // turns, and so do the tenants at one address: a flood delays the clients of others by a few hashes
 // only. One tenant uses at most half of the processors. A login waits at most until its context
-// ends. If the client has closed the connection when its turn comes, the password is not checked.
+// ends. If the client has closed the connection when its turn comes, and has left no message, the
+// password is not checked.
 //
 // The Gate remembers passwords that did not match and does not hash them again. It stores an HMAC
 // of the user name, the password and the hash, under a key of this process. If a reload or a

@@ -257,6 +257,30 @@ func TestNoHashIsComputedForAClosedConnection(t *testing.T) {
 	_ = stays.Close()
 }
 
+func TestAClientThatPublishesAndLeavesGetsItsTurn(t *testing.T) {
+	t.Parallel()
+	g, l := NewGate(), testenv.Listen(t)
+	a := New(Options{Listener: Listener{Passwords: passwords(t, "joe")}, Gate: g})
+	b := brokertest.Start(t, broker.Options{Authenticator: a}, l)
+	leave := occupy(t, g)
+	rooms := []string{"1", "2", "3", "4", "5"}
+	for _, room := range rooms {
+		c := servertest.Dial(t, l.Addr(), mqtt.V311)
+		c.Send(&mqtt.Connect{
+			Version: mqtt.V311, ClientID: room, CleanStart: true, Username: "joe",
+			HasUsername: true, HasPassword: true, Password: []byte("JOE"),
+		}, &mqtt.Publish{Topic: []byte(room), Payload: []byte("21"), Retain: true},
+			new(mqtt.Disconnect))
+		_ = c.Close()
+	}
+	queued(t, g, len(rooms))
+	leave()
+	for _, room := range rooms {
+		testenv.Until(t, "the message has arrived",
+			func() bool { return b.Retained().Get(room) != nil })
+	}
+}
+
 // TestGuessesCountEvenIfTheClientHangsUp checks that a wrong password counts each time if the
 // client does not wait for the answer.
 func TestGuessesCountEvenIfTheClientHangsUp(t *testing.T) {
