@@ -438,11 +438,7 @@ func (c *conn) pullStored(bt *batch) {
 func (c *conn) sendStored(bt *batch, d *store.Delivery) bool {
 	isNeeded := c.ns.role.resume(d)
 	if d.State == store.Released { // [MQTT-4.4.0-1] PUBREL again, with the original packet id
-		c.sess.Sent(d, 0, store.Released)
-		bt.count(inFlight, 1)
-		bt.ack.Kind, bt.ack.PacketID, bt.ack.Reason = mqtt.PUBREL, d.PacketID, mqtt.Success
-		bt.ack.Properties.Reset()
-		bt.packet(c, &bt.ack)
+		c.sendPubrel(bt, d)
 		return false
 	}
 	// The ledger counts a message for its tenant only until it is first sent.
@@ -456,11 +452,39 @@ func (c *conn) sendStored(bt *batch, d *store.Delivery) bool {
 	if !sent {
 		feedsOf(c).finished(d.Ordinal, ErrNotDelivered)
 	}
+	switch ref := c.sub.Ref(); {
+	// Until it gets PUBREL, the client would take the next message with this id for a duplicate.
+	case !sent && c.ns.hasClients() && mayHoldPacketID(d):
+		bt.stage().SetSent(ref, d.Ordinal)
+		bt.stage().SetReleased(ref, d.Ordinal)
+		c.sendPubrel(bt, d)
 	// No acknowledgement will come, so the delivery is settled now.
-	if !sent || d.QoS == 0 {
-		bt.stage().Settle(c.sub.Ref(), d.Ordinal)
+	case !sent || d.QoS == 0:
+		bt.stage().Settle(ref, d.Ordinal)
 	}
 	return sent && d.State == store.Queued && d.QoS > 0
+}
+
+// mayHoldPacketID reports whether the client may have got d at QoS 2 on an earlier connection.
+func mayHoldPacketID(d *store.Delivery) bool {
+	return d.QoS == 2 && (d.State == store.Sent || d.Uncertain)
+}
+
+// sendPubrel continues a delivery of an earlier connection with PUBREL. The caller holds the lock
+// of c.
+func (c *conn) sendPubrel(bt *batch, d *store.Delivery) {
+	c.sess.Sent(d, 0, store.Released)
+	bt.count(inFlight, 1)
+	bt.ack.Kind, bt.ack.PacketID, bt.ack.Reason = mqtt.PUBREL, d.PacketID, mqtt.Success
+	bt.ack.Properties.Reset()
+	bt.packet(c, &bt.ack)
+}
+
+// hasLeftBefore reports whether the delivery of d counts as started. After a crash the store only
+// knows that the whole queue may have left. At QoS 2 no more than a window can have, because the
+// store records each PUBREC. The caller holds the lock of c, and asks once for each delivery.
+func (c *conn) hasLeftBefore(d *store.Delivery) bool {
+	return d.State != store.Queued || mayHoldPacketID(d) && c.sess.CountUncertain()
 }
 
 // sendKept sends the message of d, which was kept in a queue or as a retained message. It drops the
@@ -468,9 +492,9 @@ func (c *conn) sendStored(bt *batch, d *store.Delivery) bool {
 // reports whether it has sent the message. The caller holds the lock of c.
 func (c *conn) sendKept(bt *batch, d *store.Delivery) bool {
 	m := d.Message
-	// [MQTT-3.3.2-5] A message expires only before its delivery has started.
+	// [MQTT-3.3.2-5, MQTT-4.3.3-7] A message expires only before its delivery has started.
 	// A Direct has a Message Expiry Interval, too, and also expires with its connection.
-	if d.State == store.Queued && m.Expires != 0 &&
+	if !c.hasLeftBefore(d) && m.Expires != 0 &&
 		(c.b.calendar.HasExpired(m, bt.date) || c.isAbandonedDirect(d)) {
 		c.sess.Skip(d)
 		c.b.drop(c.sub, DropExpired, m.Topic, m.ClientID)

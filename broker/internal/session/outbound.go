@@ -37,6 +37,8 @@ type used struct {
 	head    int   // flights[:head] are acknowledged
 	count   int   // number of flights that are not gaps
 	bytes   int64 // payload bytes of these
+	// uncertain is how often CountUncertain has returned true.
+	uncertain int32
 
 	// deliveries that wait until the window is open; only for sessions that are not stored
 	queue       fifo.Queue[store.Delivery]
@@ -140,6 +142,17 @@ func (o *Outbound) Sent(d *store.Delivery, size int, state store.State) {
 	if u.meter != nil {
 		u.chargeFlights()
 	}
+}
+
+// CountUncertain counts a delivery that may have left before a crash. It returns false if a whole
+// window of such deliveries has come before it.
+func (o *Outbound) CountUncertain() bool {
+	u := o.use()
+	if u.uncertain >= o.window {
+		return false
+	}
+	u.uncertain++
+	return true
 }
 
 // Skip is called for a delivery that is dropped instead of sent. Its packet id is not used for the
