@@ -6,14 +6,14 @@ import (
 	"github.com/uniomq/unio/topic"
 )
 
-// admit decides whether the broker accepts a message from the client. It returns Success, or the
-// code that refuses the message. taken says that an Interceptor has taken the message, so the
-// broker must not route it.
+// admit decides whether the broker accepts a message from the client, if there is room for it. It
+// returns Success, or the code that refuses the message. taken says that an Interceptor has taken
+// the message, so the broker must not route it. A delay moves from the topic of p to bt.delay.
 func (c *conn) admit(bt *batch, p *mqtt.Publish) (code mqtt.ReasonCode, taken bool) {
-	seconds := int64(delay.None)
+	bt.delay = delay.None
 	if bt.o.delays != nil { // The hooks judge a delayed message as if it were published now.
 		var err error
-		p.Topic, seconds, err = bt.o.delays.Split(p.Topic)
+		p.Topic, bt.delay, err = bt.o.delays.Split(p.Topic)
 		if err != nil {
 			return c.refuseDelayed(bt, p, err), false
 		}
@@ -41,8 +41,6 @@ func (c *conn) admit(bt *batch, p *mqtt.Publish) (code mqtt.ReasonCode, taken bo
 	case IsControl(p.Topic): // Commands never reach subscribers.
 		c.dropIncoming(DropUnauthorized, p.Topic)
 		return mqtt.NotAuthorized, false
-	case seconds != delay.None:
-		return c.postpone(bt, p, seconds), false
 	}
 	return mqtt.Success, false
 }

@@ -79,10 +79,9 @@ const (
 // sessionLimits is the Allowance of a session.
 type sessionLimits struct {
 	Allowance
-	client  *Client
-	quota   Quota   // may be nil
-	refused *Demand // see stillRefuses; only the reader uses it
-	caps    [caps]int64
+	client *Client
+	quota  Quota // may be nil
+	caps   [caps]int64
 	// batch.second before which Events.Throttled is not called again
 	nextReport [actions]atomic.Int64
 	isRetryDue atomic.Bool // a timer will send what waits

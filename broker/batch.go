@@ -63,6 +63,7 @@ type currentMessage struct {
 
 	worksForTenant string // MailboxOptions.Tenant, while a Consumer commits a Unit
 	reasonString   string // reason string of the last denial; empty: none
+	delay          int64  // seconds for which the admitted PUBLISH must wait, or delay.None
 	undecided      bool   // the last refusal by an Interceptor was ErrUndecided
 	isReplay       bool   // The packet that is handled is a replay: see linkConn.isReplay.
 	// no member of a shared subscription has room in its output, see conn.takesExtra

@@ -105,6 +105,8 @@ type waits struct {
 	gone chan struct{}
 	// when a backlog began to wait for the client's next packet, see isStuck
 	awaitedSince time.Time
+	// refusalLasts is about the first message that a limit has refused: see refuseForNow.
+	refusalLasts func() bool
 }
 
 // withWaits returns c.waits, and makes it first if necessary. The caller holds the lock.

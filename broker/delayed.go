@@ -78,19 +78,22 @@ func (s Delays) Target(name string) string {
 	return string(s.b.options.Load().delays.Target([]byte(name)))
 }
 
-// postpone turns a message that the hooks have accepted into the one that waits. It returns
-// Success, or the code that refuses it.
-func (c *conn) postpone(bt *batch, p *mqtt.Publish, seconds int64) mqtt.ReasonCode {
+// postpone turns a message that admit has accepted into the one that waits, if it has a delay.
+// After an error p is unchanged.
+func (c *conn) postpone(bt *batch, p *mqtt.Publish) error {
+	if bt.delay == delay.None {
+		return nil
+	}
 	m := message{
 		topic: p.Topic, payload: p.Payload, forwarded: p.Properties.AppendForwarded(nil),
 		retain: p.Retain, publisher: c.client,
 	}
-	waiting, err := bt.admitWaiting(&m, seconds)
+	waiting, err := bt.admitWaiting(&m, bt.delay)
 	if err != nil {
-		return c.refuseDelayed(bt, p, err)
+		return err
 	}
-	p.Topic, p.Retain = waiting, false
-	return mqtt.Success
+	p.Topic, p.Retain, bt.delay = waiting, false, delay.None
+	return nil
 }
 
 // refuseDelayed counts a drop, and returns the reason code for the acknowledgement.

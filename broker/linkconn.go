@@ -3,6 +3,7 @@ package broker
 import (
 	"fmt"
 
+	"github.com/uniomq/unio/broker/internal/delay"
 	"github.com/uniomq/unio/broker/internal/netio"
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/mqtt"
@@ -131,7 +132,7 @@ func (c linkConn) handlePublish(frame []byte, bt *batch) error {
 		return nil
 	}
 	// A replay is a retained message that this broker has already. Logs and flows skip it.
-	bt.isReplay = c.isReplay(bt, p)
+	bt.isReplay = bt.delay == delay.None && c.isReplay(bt, p)
 	defer func() { bt.isReplay = false }()
 	if p.QoS > 0 {
 		return c.receive(bt, p, digest)

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/uniomq/unio/broker/internal/session"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -29,6 +30,7 @@ type parked struct {
 	digest uint64
 	id     uint16
 
+	delay    int64 // This is batch.delay.
 	isReplay bool
 }
 
@@ -56,7 +58,7 @@ func (c linkConn) receive(bt *batch, p *mqtt.Publish, digest uint64) error {
 	if int64(pe.parkedBytes) >= parkedLimit(c.b.memory.Largest()) {
 		return errNoCapacity // the other broker sends them again on the next connection
 	}
-	m := parked{p.Append(nil, mqtt.V5), digest, p.PacketID, bt.isReplay}
+	m := parked{p.Append(nil, mqtt.V5), digest, p.PacketID, bt.delay, bt.isReplay}
 	pe.parked = append(pe.parked, m)
 	pe.parkedBytes += len(m.packet) + parkedCost
 	pe.waiting.Store(true)
@@ -71,8 +73,16 @@ func parkedLimit(memory int64) int64 {
 	return maxParked
 }
 
-// routeIfAble routes and acknowledges a message, if there is room for it.
+// routeIfAble routes and acknowledges a message, if there is room for it. Otherwise p and bt.delay
+// describe what must be parked.
 func (c linkConn) routeIfAble(bt *batch, p *mqtt.Publish, digest uint64) bool {
+	if err := c.postpone(bt, p); err != nil {
+		if _, isFull := errors.AsType[*resources.NoRoomError](err); isFull {
+			return false
+		}
+		c.addAck(bt, p, digest, c.refuseDelayed(bt, p, err))
+		return true
+	}
 	c.load(bt, p)
 	if c.lacksCapacity(bt) {
 		return false
@@ -87,7 +97,7 @@ func (c linkConn) unpark(bt *batch) error {
 	defer func() { bt.isReplay = false }()
 	for len(pe.parked) > 0 {
 		m, p := pe.parked[0], &bt.publish
-		bt.isReplay = m.isReplay
+		bt.delay, bt.isReplay = m.delay, m.isReplay
 		if err := p.Decode(mqtt.V5, m.packet); err != nil {
 			return err
 		}

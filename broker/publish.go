@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/uniomq/unio/broker/internal/delay"
 	"github.com/uniomq/unio/broker/internal/session"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -52,6 +54,9 @@ func (c *conn) handlePublish(frame []byte, bt *batch) error {
 	if code.Failed() || taken {
 		c.addAck(bt, p, digest, code)
 		return nil
+	}
+	if bt.delay != delay.None {
+		return c.routePublish(bt, p, digest)
 	}
 	if c.isAwaited() {
 		c.noteDirectAnswer(bt, p)
@@ -137,31 +142,35 @@ func (c *conn) acceptOnce(bt *batch, digest uint64) (fresh bool, err error) {
 
 // routePublish routes a message that admit has accepted, if there is room for it.
 func (c *conn) routePublish(bt *batch, p *mqtt.Publish, digest uint64) error {
-	code := mqtt.QuotaExceeded
-	c.load(bt, p)
-	switch {
-	case c.lacksCapacity(bt):
-		c.dropIncoming(DropStoreFull, p.Topic)
-		if c.version < mqtt.V5 {
-			c.hasUnacknowledged = true
-			return nil // no reason code exists before v5: the message is not acknowledged
+	if err := c.postpone(bt, p); err != nil {
+		code := c.refuseDelayed(bt, p, err)
+		if full, ok := errors.AsType[*resources.NoRoomError](err); ok {
+			c.refuseForNow(bt, p, digest, code, full.Lasts)
+		} else {
+			c.addAck(bt, p, digest, code)
 		}
+		return nil
+	}
+	c.load(bt, p)
+	if c.lacksCapacity(bt) {
+		c.dropIncoming(DropStoreFull, p.Topic)
 		// If memory and the store have room, a full mailbox is the cause.
-		if !c.terse && c.b.HasRoom() {
+		if c.wantsReasons() && c.b.HasRoom() {
 			bt.reasonString = "a queue that takes this topic is full"
 		}
-	case p.QoS > 0 && c.mustRepeat(): // lacksCapacity has just found a mailbox that has room again
-		return errSendAgain
-	// overQuota has counted the drop. Before 5.0 the message again gets no acknowledgement.
-	case c.overQuota(bt):
-		if c.version < mqtt.V5 {
-			c.hasUnacknowledged = true
-			return nil
-		}
-	default:
-		code = c.route(bt)
+		c.refuseForNow(bt, p, digest, mqtt.QuotaExceeded, nil)
+		return nil
 	}
-	c.addAck(bt, p, digest, code)
+	if p.QoS > 0 && c.mustRepeat() { // lacksCapacity has just found a mailbox that has room again
+		return errSendAgain
+	}
+	if lasts := c.overQuota(bt); lasts != nil {
+		c.refuseForNow(bt, p, digest, mqtt.QuotaExceeded, lasts)
+	} else if code := c.route(bt); code.Failed() {
+		c.refuseForNow(bt, p, digest, code, nil)
+	} else {
+		c.addAck(bt, p, digest, code)
+	}
 	return nil
 }
 
@@ -234,16 +243,4 @@ func (bt *batch) load(p *mqtt.Publish) {
 		m.forwarded = bt.forwarded
 		m.hasExpiry, m.expiry = p.Properties.Has(mqtt.PropMessageExpiry), p.Properties.MessageExpiry
 	}
-}
-
-// errSendAgain ends the connection of a client before v5 that waits for the acknowledgement of a
-// refused message. It sends the message again only on a new connection, and may send no other one
-// until then.
-var errSendAgain = fmt.Errorf("there is room again for the messages that were refused, and only "+
-	"a new connection makes the client repeat them: %w", mqtt.QuotaExceeded)
-
-// mustRepeat reports whether there is room again for messages that got no acknowledgement.
-func (c *conn) mustRepeat() bool {
-	return c.hasUnacknowledged && c.b.HasRoom() && c.b.capacity.fullMailboxes.Load() == 0 &&
-		!c.sub.limits.Load().stillRefuses()
 }

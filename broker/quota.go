@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/uniomq/unio/broker/internal/mount"
-	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
 
@@ -93,12 +92,13 @@ func (qs *quotas) isQueued(bt *batch) bool {
 	})
 }
 
-// overQuota reports whether the Quota of the client refuses bt.message. A message at QoS 0 is not
-// refused, and only not retained. In both cases it counts and reports the drop.
-func (c *conn) overQuota(bt *batch) bool {
+// overQuota returns nil unless the Quota of the client refuses bt.message. Then lasts reports
+// whether it still would. A message at QoS 0 is not refused, and only not retained. In both cases
+// overQuota counts and reports the drop.
+func (c *conn) overQuota(bt *batch) (lasts func() bool) {
 	a, m := c.sub.limits.Load(), &bt.message
 	if a == nil || a.quota == nil || m.qos == 0 && !m.retain {
-		return false
+		return nil
 	}
 	var lookUp func(string) *store.Message
 	if bt.round == nil {
@@ -113,23 +113,18 @@ func (c *conn) overQuota(bt *batch) bool {
 	d := c.b.quotas.demand(bt, a.quota, lookUp)
 	err := a.quota.Take(d)
 	if err == nil {
-		return false
+		return nil
 	}
 	a.reportThrottled(bt.o, bt.second, ActionPublish, err)
 	c.dropIncoming(DropRefused, m.topic)
 	if m.qos == 0 {
 		m.retain, m.stored = false, nil
-		return false
+		return nil
 	}
 	if c.wantsReasons() {
 		bt.reasonString = err.Error()
 	}
-	// Such a client gets no acknowledgement. Once this Demand fits, it is disconnected, so that it
-	// sends the message again.
-	if c.version < mqtt.V5 && a.refused == nil {
-		a.refused = new(d)
-	}
-	return true
+	return c.sub.quotaRefuses(d)
 }
 
 // mayLookUpRetained reports whether overQuota may have to wait for bt.publish.
@@ -139,10 +134,13 @@ func (c *conn) mayLookUpRetained(a *sessionLimits, bt *batch) bool {
 		c.b.retained.shards.Lacks(string(c.mountTopic(bt, p.Topic)))
 }
 
-// stillRefuses reports whether the first message that got no acknowledgement for the Quota would be
-// refused again. a may be nil.
-func (a *sessionLimits) stillRefuses() bool {
-	return a != nil && a.refused != nil && !a.quota.Fits(*a.refused)
+// quotaRefuses returns a function that reports whether the Quota which the session has by then
+// refuses a Demand.
+func (s *subscriber) quotaRefuses(d Demand) func() bool {
+	return func() bool {
+		a := s.limits.Load()
+		return a != nil && a.quota != nil && !a.quota.Fits(d)
+	}
 }
 
 // limitWill makes bt.message, a will, an ordinary message if there is no room to retain it.

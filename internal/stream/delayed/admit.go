@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -77,6 +78,39 @@ func (m *Messages) admit(r broker.DelayRequest) (onlyReplaces bool, _ error) {
 	d, key := m.demandOf(r.Tenant, r.Size), hashKey(r.Topic, r.Key)
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	err := m.checkRoom(&d, key)
+	if err != nil && r.Key != "" && m.schedule == nil {
+		return true, nil
+	}
+	if err != nil {
+		m.outcomes[refused].Add(1)
+		r.Tenant.Add(broker.UseRefusals, 1)
+		if d.tenant != "" && d.tenantLimit == 0 { // Waiting for room would not help.
+			return false, err
+		}
+		return false, &resources.NoRoomError{Err: err, Lasts: func() bool { return m.lacksRoom(r) }}
+	}
+	m.pending.add(d.tenant, d.messages, max(d.bytes, 0))
+	if r.Key != "" {
+		if m.pending.sizeByKey == nil {
+			m.pending.sizeByKey = make(map[keyHash]int64)
+		}
+		m.pending.sizeByKey[key] = r.Size
+	}
+	return false, nil
+}
+
+// lacksRoom reports whether a message would exceed a limit now.
+func (m *Messages) lacksRoom(r broker.DelayRequest) bool {
+	d := m.demandOf(r.Tenant, r.Size)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.checkRoom(&d, hashKey(r.Topic, r.Key)) != nil
+}
+
+// checkRoom subtracts the message with the same key from a demand, and returns an error if the rest
+// exceeds a limit. The caller holds m.mu.
+func (m *Messages) checkRoom(d *demand, key keyHash) error {
 	known := &m.reported
 	var old *entry
 	if m.schedule != nil {
@@ -87,23 +121,7 @@ func (m *Messages) admit(r broker.DelayRequest) (onlyReplaces bool, _ error) {
 	} else if old != nil {
 		d.replace(old.size)
 	}
-	err := m.settings.Load().check(d, known, &m.pending.usages)
-	if err != nil && r.Key != "" && m.schedule == nil {
-		return true, nil
-	}
-	if err != nil {
-		m.outcomes[refused].Add(1)
-		r.Tenant.Add(broker.UseRefusals, 1)
-		return false, err
-	}
-	m.pending.add(d.tenant, d.messages, max(d.bytes, 0))
-	if r.Key != "" {
-		if m.pending.sizeByKey == nil {
-			m.pending.sizeByKey = make(map[keyHash]int64)
-		}
-		m.pending.sizeByKey[key] = r.Size
-	}
-	return false, nil
+	return m.settings.Load().check(*d, known, &m.pending.usages)
 }
 
 // refreshUsage is called once a second. It forgets what this node has admitted, because the owner

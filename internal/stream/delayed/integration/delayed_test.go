@@ -126,6 +126,33 @@ func TestAKeyReplacesAndCancelsAlsoAtTheLimit(t *testing.T) {
 	waiting(t, s.Admin, "a=4")
 }
 
+func TestAnOldClientKeepsAMessageBeyondTheLimitUntilThereIsRoom(t *testing.T) {
+	s := start(t, open("max_delayed_messages 1"))
+	c := s.connect(0, hello("pub"))
+	for _, qos := range []byte{1, 2} {
+		send(t, c, "$delayed/1000/a", "first", "k")
+		login := mqtt.Connect{Version: mqtt.V311, ClientID: "old", CleanStart: true}
+		old := s.connect(0, login)
+		second := &mqtt.Publish{
+			Topic: []byte("$delayed/1000/b"), Payload: []byte("second"), QoS: qos, PacketID: 1,
+		}
+		old.Send(second, new(mqtt.Pingreq))
+		servertest.Expect[*mqtt.Pingresp](old)
+		send(t, c, "$delayed/0/a", "", "k")
+		testenv.Until(t, "the client is made to repeat its message", func() bool {
+			old.Send(new(mqtt.Pingreq))
+			_, err := old.TryReceive()
+			return err != nil
+		})
+		s.connect(0, login).PublishPacket(*second)
+		waiting(t, s.Admin, "b=second")
+		s.do("DELETE", "/delayed/"+listOf(t, s.Admin, nil).Items[0].ID, nil)
+		testenv.Until(t, "there is room", func() bool {
+			return !c.PublishPacket(message("$delayed/1000/a", "first", "k")).Failed()
+		})
+	}
+}
+
 func TestBytesAreLimited(t *testing.T) {
 	s := start(t, open("max_delayed_bytes 100"))
 	c := s.connect(0, hello("pub"))
