@@ -44,6 +44,7 @@ type transaction struct {
 	commit      *commit // nil until something is staged
 	acks        []ack   // acknowledgements for the client whose packets were read
 	owedPubacks int     // number of PUBACKs in acks
+	owedBytes   int     // size of the PUBLISH packets that acks are for
 	// messages that somebody follows, and whose acknowledgement is not sent yet
 	journeys []journey
 	dirty    []target  // targets with new output; finish or round flushes them
@@ -147,7 +148,7 @@ func (bt *batch) finish(c *conn) {
 		}
 	}
 	bt.message, bt.delivery, bt.handling, bt.reasonString = message{}, store.Delivery{}, nil, ""
-	bt.publisher = publisherCache{}
+	bt.publisher, bt.owedBytes = publisherCache{}, 0
 	bt.matches.Reset()
 	bt.releaseBuffers()
 	bt.publish.Payload, bt.publish.Topic, bt.out.Payload, bt.out.Topic = nil, nil, nil, nil

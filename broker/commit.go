@@ -34,6 +34,7 @@ type commit struct {
 	c             *conn           // gets the acks; nil: there are no acks
 	acks          []ack
 	owedPubacks   int              // number of PUBACKs in acks
+	owedBytes     int              // size of the PUBLISH packets that acks are for
 	mailboxes     bool             // some of these sessions have a mailbox
 	changesLedger bool             // the ledger may count some of their messages
 	forLogs       int              // This many of the commands append to a Log, or trim one.
@@ -133,7 +134,7 @@ func (bt *batch) commitNow(c *conn) {
 		bt.useMemory(c)
 	}
 	if len(bt.acks) > 0 {
-		cm.c, cm.owedPubacks = c, bt.owedPubacks
+		cm.c, cm.owedPubacks, cm.owedBytes = c, bt.owedPubacks, bt.owedBytes
 		cm.acks = append(cm.acks, bt.acks...)
 		if bt.timesAcks() {
 			cm.received = bt.now
@@ -208,12 +209,13 @@ func (bt *batch) acknowledgeAtOnce(c *conn) {
 func (c *conn) addPending(cm *commit) {
 	w := c.withWaits()
 	w.pending = append(w.pending, cm)
+	w.pendingBytes += cm.owedBytes
 	c.owedPubacks.Add(int32(cm.owedPubacks))
 }
 
 func (bt *batch) clearAcks() {
 	clear(bt.acks)
-	bt.acks, bt.owedPubacks = bt.acks[:0], 0
+	bt.acks, bt.owedPubacks, bt.owedBytes = bt.acks[:0], 0, 0
 }
 
 // durable is the Done of the transaction: the store calls it when the transaction is durable, or
@@ -304,6 +306,7 @@ func (cm *commit) release(bt *batch) {
 	for ; n < len(w.pending) && w.pending[n].done; n++ {
 		first := w.pending[n]
 		c.owedPubacks.Add(-int32(first.owedPubacks))
+		w.pendingBytes -= first.owedBytes
 		if c.phase < session.Closing {
 			c.acknowledge(bt, first.acks)
 		}
@@ -381,6 +384,7 @@ func (cm *commit) free() {
 	cm.env, cm.c, cm.owedPubacks, cm.done, cm.err = nil, nil, 0, false, nil
 	cm.mailboxes, cm.then, cm.received, cm.committedAt = false, nil, time.Time{}, time.Time{}
 	cm.term, cm.forLogs, cm.paced, cm.isLazy, cm.grants = nil, 0, false, false, nil
+	cm.owedBytes = 0
 	cm.failed.Store(nil)
 	commits.Put(cm)
 }
@@ -389,7 +393,7 @@ func (cm *commit) free() {
 // is being closed. The caller holds the lock of c.
 func (c *conn) dropPending() {
 	if w := c.waits; w != nil {
-		w.pending = nil
+		w.pending, w.pendingBytes = nil, 0
 	}
 }
 

@@ -103,6 +103,8 @@ type waits struct {
 	resumed chan struct{}
 	// closed when nothing is read any more; nil: no goroutine waits for that
 	gone chan struct{}
+	// pendingBytes is the size of the messages that pending acknowledges.
+	pendingBytes int
 	// when a backlog began to wait for the client's next packet, see isStuck
 	awaitedSince time.Time
 	// refusalLasts is about the first message that a limit has refused: see refuseForNow.
@@ -236,15 +238,15 @@ func (c *conn) consume(p []byte, r *round) (deferred bool, err error) {
 	return c.handlePackets(p, bt)
 }
 
-// maxPending is how many commits of a connection may wait for the store before the broker stops
-// reading from the client.
-const maxPending = 1024
+// The broker stops reading from a client while so many of its commits, or so many bytes of its
+// messages, wait for the store. A Receive Maximum bounds no bytes, and exists only in MQTT 5.0.
+const maxPending, maxPendingBytes = 1024, 8 << 20
 
 // overloaded reports whether the broker should stop reading from the client for now: the store is
 // too slow for what the client sends, or the client does not take its answers. The caller holds the
 // lock.
 func (c *conn) overloaded() bool {
-	return c.pending() > maxPending ||
+	return c.pending() > maxPending || c.waits != nil && c.waits.pendingBytes > maxPendingBytes ||
 		int64(c.Load()) > 2*int64(c.b.options.Load().MaxBufferedBytes) ||
 		c.Meter != nil && c.charges().isOverdrawn(c.Buffered())
 }

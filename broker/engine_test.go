@@ -68,9 +68,10 @@ func (c *client) begin(p mqtt.Connect) {
 // Receive Maximum allows, in one write. The store is slow.
 func TestFloodBeyondReceiveMaximumIsSlowedDown(t *testing.T) {
 	slow := func() broker.Options {
-		return broker.Options{Store: storetest.NewSlow(memory.New(), func() time.Duration {
-			return 0
-		})}
+		return broker.Options{
+			Store:  storetest.NewSlow(memory.New(), func() time.Duration { return 0 }),
+			Limits: broker.Limits{ReceiveMaximum: 20},
+		}
 	}
 	onSockets(t, slow, func(t *testing.T, _ *broker.Broker, dial func() *client) {
 		sub := dial()

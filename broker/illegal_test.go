@@ -45,6 +45,7 @@ func TestIllegalPacketsGetTheirReaction(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b, l := serve(t, broker.Options{
+					Limits: broker.Limits{ReceiveMaximum: illegal.ReceiveMaximum},
 					Events: broker.Events{Refused: wantDetails(t), Disconnected: wantDetails(t)},
 				})
 				synctest.Wait()

@@ -81,7 +81,7 @@ func (n *negotiation) describe() {
 		out.SetMaximumQoS(byte(qos))
 	}
 	out.SetMaximumPacketSize(l.MaxPacketSize)
-	out.SetReceiveMaximum(uint16(l.MaxInflight))
+	out.SetReceiveMaximum(l.ReceiveMaximum)
 	if n.connect.Properties.Has(mqtt.PropSessionExpiry) {
 		n.expiry = min(n.connect.Properties.SessionExpiry, l.maxSessionExpiry())
 		if n.expiry != n.connect.Properties.SessionExpiry {

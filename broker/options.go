@@ -124,8 +124,10 @@ type Limits struct {
 	// bytes, of CONNECT and AUTH packets together, before the client is accepted; 102,400
 	MaxConnectSize uint32
 	MaxMessageSize uint32 // bytes of payload; larger messages are refused with 0x95; none
-	// QoS 1 and 2 messages in flight to a client and from it; 20. None: 65,535
+	// QoS 1 and 2 messages in flight to a client; 20. None: 65,535
 	MaxInflight int
+	// those in flight from a v5 client, as CONNACK announces; MaxInflight if that is set, or 65,535
+	ReceiveMaximum uint16
 	// payload bytes in flight to a client; when they are reached, no other message is sent; none
 	MaxInflightBytes int64
 	// MaxQueuedMessages limits the waiting messages of a session, without those in flight. If it is
@@ -198,11 +200,12 @@ func (l *Limits) setDefaults() {
 	def(&l.MaxConnectSize, 100<<10) // Mosquitto accepts 100,000
 	def(&l.MaxUnacceptedBytes, 16<<20)
 	l.MaxConnectSize = min(l.MaxConnectSize, l.MaxPacketSize)
-	def(&l.MaxInflight, 20)
 	if l.MaxInflight < 0 || l.MaxInflight > math.MaxUint16 {
 		l.MaxInflight = math.MaxUint16
 	}
 	def(&l.QueueMemory, resources.Memory(0).Queues())
+	def(&l.ReceiveMaximum, cmp.Or(uint16(l.MaxInflight), math.MaxUint16))
+	def(&l.MaxInflight, 20)
 	l.MaxQueuedMessages = max(l.MaxQueuedMessages, 0)
 	def(&l.MaxSubscriptions, 10_000)
 	def(&l.MaxSharedSubscriptions, 1000)

@@ -95,6 +95,9 @@ func (c *conn) receivePublish(frame []byte, bt *batch) (isOverLimit bool, err er
 	}
 	bt.count(publishReceived+metric(p.QoS), 1)
 	bt.count(payloadReceived, int64(len(p.Payload)))
+	if p.QoS > 0 {
+		bt.owedBytes += len(frame)
+	}
 	c.client.Tenant.addMessage(UseReceived, len(p.Payload))
 	c.reportReceived(p)
 	if needsBackend && !isOverLimit {
@@ -132,7 +135,7 @@ func (c *conn) acceptOnce(bt *batch, digest uint64) (fresh bool, err error) {
 	id := bt.publish.PacketID
 	duplicate, err := c.sess.Accept(id, digest, int(c.owedPubacks.Load())+bt.owedPubacks)
 	if err != nil {
-		return false, byOption("max_inflight_messages", bt.o.MaxInflight, err)
+		return false, byOption("max_inflight_messages", bt.o.ReceiveMaximum, err)
 	}
 	if duplicate {
 		bt.acks = append(bt.acks, ack{kind: mqtt.PUBREC, id: id})

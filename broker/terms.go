@@ -59,7 +59,7 @@ func (t *terms) sessionConfig(l *Options, ns *namespace, at store.Attached) sess
 	cfg := session.Config{Received: at.Received, ReceiveMaximum: 65535}
 	cfg.Window, cfg.WindowBytes = l.MaxInflight, l.MaxInflightBytes
 	if t.version == mqtt.V5 {
-		cfg.ReceiveMaximum = l.MaxInflight
+		cfg.ReceiveMaximum = int(l.ReceiveMaximum)
 		cfg.AliasMaximum = uint16(ns.MaxTopicAlias)
 		cfg.Window = min(cfg.Window, int(t.receiveMaximum))
 		cfg.SendAliasMaximum = min(t.aliasMaximum, uint16(ns.MaxTopicAliasBroker))

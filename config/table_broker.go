@@ -176,7 +176,10 @@ var globalOptions = []Option{
 		func(c *Config) *int64 { return &c.MaxInflightBytes }).lowest(),
 	brokerNumber("max_inflight_messages", 0, 65535, "messages", "20",
 		"The maximum number of unacknowledged QoS 1 and 2 messages to a client; 0 for the "+
-			"protocol's limit.",
+			"protocol's limit. If this line is written, or the program runs under the name "+
+			"mosquitto, the value is also the Receive Maximum, which limits what a 5.0 client "+
+			"sends. Otherwise that is 65,535, or one for each 4 KiB of memory_limit if that is "+
+			"less, but at least 1,024.",
 		func(c *Config) *uint16 { return &c.MaxInflightMessages }).lowest(),
 	brokerNumber("max_keepalive", 0, 65535, "seconds", "0",
 		"The maximum keep alive; 0 for no limit. If a client asks for more, or for none, the "+

@@ -1,6 +1,9 @@
 package brokerpart
 
 import (
+	"cmp"
+	"math"
+
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/lib/limits/resources"
@@ -13,6 +16,7 @@ func limits(cfg *config.Config) broker.Limits {
 		MaxPacketSize:          cfg.MaxPacketSize,
 		MaxMessageSize:         cfg.MessageSizeLimit,
 		MaxInflight:            int(cfg.MaxInflightMessages),
+		ReceiveMaximum:         receiveMaximum(cfg),
 		MaxInflightBytes:       cfg.MaxInflightBytes,
 		MaxQueuedMessages:      cfg.MaxQueuedMessages,
 		MaxQueuedBytes:         cfg.MaxQueuedBytes,
@@ -50,3 +54,22 @@ func limits(cfg *config.Config) broker.Limits {
 	}
 	return limits
 }
+
+// receiveMaximum returns how many messages a client of MQTT 5.0 may have in flight to the broker.
+// By default that is as many as with earlier versions, because some libraries ignore the limit.
+func receiveMaximum(cfg *config.Config) uint16 {
+	// A program may have changed the field without a line.
+	isChosen := cfg.Origin("max_inflight_messages", -1) != config.Origin{} ||
+		cfg.MaxInflightMessages != config.Default().MaxInflightMessages
+	switch {
+	case isChosen || cfg.AsMosquitto:
+		return cmp.Or(cfg.MaxInflightMessages, math.MaxUint16)
+	case cfg.MemoryLimit > 0:
+		return uint16(min(max(cfg.MemoryLimit/memoryPerPacketID, 1024), math.MaxUint16))
+	}
+	return math.MaxUint16
+}
+
+// memoryPerPacketID is how many bytes of memory_limit allow one more message in flight. An id needs
+// about 32 bytes, and a client can keep twice its window, so it gets at most a 64th of the memory.
+const memoryPerPacketID = 4 << 10

@@ -7,6 +7,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/testkit/nodetest"
 )
 
 func TestLimitsTurnNoLimitIntoWhatTheEngineCallsIt(t *testing.T) {
@@ -19,8 +20,33 @@ func TestLimitsTurnNoLimitIntoWhatTheEngineCallsIt(t *testing.T) {
 		MaxPacketSize: 2_000_000, MaxInflight: broker.None, MaxQueuedMessages: broker.None,
 		MaxUnaccepted: 10000, ConnectTimeout: 10 * time.Second, CheckRetainSource: true,
 		MaxSubscriptions: broker.None, MaxSharedSubscriptions: broker.None,
+		ReceiveMaximum: 65535,
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
+	}
+}
+
+func TestTheReceiveMaximumIsWideUnlessItIsChosen(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		line           string
+		change         func(*config.Config)
+		receive, sends int
+	}{
+		{"", nil, 65535, 20},
+		{"max_inflight_messages 20", nil, 20, 20},
+		{"max_inflight_messages 0", nil, 65535, broker.None},
+		{"memory_limit 67108864", nil, 16384, 20},
+		{"", func(c *config.Config) { c.AsMosquitto = true }, 20, 20},
+		{"", func(c *config.Config) { c.MaxInflightMessages = 5 }, 5, 5},
+	} {
+		cfg := nodetest.OnSocket(t, c.line).Parse(t)
+		if c.change != nil {
+			c.change(cfg)
+		}
+		if got := limits(cfg); int(got.ReceiveMaximum) != c.receive || got.MaxInflight != c.sends {
+			t.Errorf("%+v: got %d and %d", c, got.ReceiveMaximum, got.MaxInflight)
+		}
 	}
 }

@@ -19,7 +19,8 @@ import (
 func TestIllegalPacketsOverASocket(t *testing.T) {
 	t.Parallel()
 	port := strconv.Itoa(testenv.FreePort(t))
-	p := clitest.Run(t, "-p", port)
+	p := clitest.Run(t, "-c", clitest.File(t, "listener "+port+" 127.0.0.1",
+		"allow_anonymous true", "max_inflight_messages "+strconv.Itoa(illegal.ReceiveMaximum)))
 	p.Await("running$")
 	dial := func() (net.Conn, error) { return net.Dial("tcp", net.JoinHostPort("127.0.0.1", port)) }
 	one := illegal.Cases(mqtt.V5)[:1]

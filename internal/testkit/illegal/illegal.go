@@ -23,7 +23,7 @@
 //   - At QoS 1, the acknowledgement of a message without subscribers has the reason 0x10. PUBREC,
 //     PUBREL and PUBCOMP always have the reason 0, even for an unknown packet id, because some
 //     clients treat 0x10 and 0x92 as errors.
-//   - Some cases test limits. These are Unio's defaults: Receive Maximum 20, Topic Alias Maximum
+//   - Some cases test limits. These are [ReceiveMaximum] and Unio's defaults: Topic Alias Maximum
 //     10, Maximum Packet Size 2,000,000 bytes, 201 topic levels.
 package illegal
 

@@ -162,11 +162,14 @@ func (c *catalogue) legalReasons() {
 	}
 }
 
-// receiveMaximum adds cases with 20 unacknowledged messages, which is the Receive Maximum, and with
-// one more. The additional message is not allowed even at QoS 1, because it exceeds the limit
-// before the server can acknowledge it.
+// ReceiveMaximum is what the server must have announced. No client can exceed Unio's default.
+const ReceiveMaximum = 20
+
+// receiveMaximum adds cases with ReceiveMaximum unacknowledged messages, and with one more. The
+// additional message is not allowed even at QoS 1, because it exceeds the limit before the server
+// can acknowledge it.
 func (c *catalogue) receiveMaximum() {
-	const maximum = 20
+	const maximum = ReceiveMaximum
 	var send, release []byte
 	for id := 1; id <= maximum; id++ {
 		send = join(send, packet(0x34, text("t"), u16(id), c.properties()))

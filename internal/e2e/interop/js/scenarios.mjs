@@ -48,7 +48,7 @@ function collect(client) {
   }
 }
 
-// publishAll respects the broker's Receive Maximum (20). MQTT.js itself does not.
+// publishAll respects a Receive Maximum of 20. MQTT.js itself does not.
 async function publishAll(client, topic, texts, qos) {
   for (let i = 0; i < texts.length; i += 20) {
     await Promise.all(texts.slice(i, i + 20).map((text) => client.publishAsync(topic, text, { qos })))
