@@ -452,7 +452,8 @@ func (c *conn) sendStored(bt *batch, d *store.Delivery) bool {
 	if !sent {
 		feedsOf(c).finished(d.Ordinal, ErrNotDelivered)
 	}
-	switch ref := c.sub.Ref(); {
+	ref := c.sub.Ref()
+	switch {
 	// Until it gets PUBREL, the client would take the next message with this id for a duplicate.
 	case !sent && c.ns.hasClients() && mayHoldPacketID(d):
 		bt.stage().SetSent(ref, d.Ordinal)
