@@ -57,6 +57,7 @@ type Settings struct {
 	Provider       *Provider // nil for none
 	Proxy          config.AuthProxy
 	Volatile       bool  // the accounts are only in memory
+	HasNoStore     bool  // all that the store would keep is only in memory
 	MemoryLimit    int64 // bytes; 0: none
 }
 

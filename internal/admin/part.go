@@ -92,7 +92,7 @@ func (p *Part) prepare(cfg *config.Config) (use func(), warnings []config.Warnin
 			Hosts: append(host.Names(), cfg.Admin.Hosts...), Locked: cfg.Admin.SettingsLocked,
 			FrameAncestors: cfg.Admin.FrameAncestors, Provider: provider,
 			Proxy: cfg.Admin.Proxy, Volatile: cfg.AccountsFile() == "",
-			MemoryLimit: cfg.MemoryLimit,
+			HasNoStore: !cfg.Persistence, MemoryLimit: cfg.MemoryLimit,
 		})
 		if old != nil && (provider == nil || provider.Provider != old.Provider) {
 			p.accounts.EndGuests() // the new provider or its roles may not let them in

@@ -21,8 +21,9 @@ type record struct {
 	unrecorded bool
 	operation  string
 	attrs      []slog.Attr
-	proved     bool // somebody has logged in with the request
-	isRefused  bool // See NoteRefusal.
+	stored     string // See NoteStored.
+	proved     bool   // somebody has logged in with the request
+	isRefused  bool   // See NoteRefusal.
 	// afterAnswer, unless it is nil, is called when the answer has been sent.
 	afterAnswer func()
 }

@@ -111,6 +111,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	record := &record{}
+	out.begins = func(status int) { s.api.warnOfLoss(w.Header(), record, status) }
 	s.api.mux.ServeHTTP(out, r.WithContext(context.WithValue(r.Context(), recordKey{}, record)))
 	if !record.unrecorded {
 		s.api.report(r, caller, record, cmp.Or(out.status, http.StatusOK))

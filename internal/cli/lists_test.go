@@ -52,7 +52,8 @@ func TestCertListGoesOnAfterAFileThatItCannotRead(t *testing.T) {
 
 func TestListStaysTheNameOfAClientOrATopic(t *testing.T) {
 	t.Parallel()
-	n := clitest.StartNode(t, "allow_anonymous true", "admin_listener off")
+	n := clitest.StartNode(t, "allow_anonymous true", "admin_listener off", "persistence true",
+		"persistence_location DIR/")
 	clitest.ExpectRun(t, exit.OK, "None.\n", "", "clients", "list", "-c", n.File())
 	succeed(t, "pub", "-h", "127.0.0.1", "-p", strconv.Itoa(n.Port), "-i", "list", "-c", "-q", "1",
 		"-r", "-t", "list", "-m", "x")

@@ -141,6 +141,7 @@ func (s *Sources) setUser(ctx context.Context, a *admin.API, in *newFileUser) er
 	}
 	algorithm := auth.Argon2id
 	if b.File == access.ConsoleFile {
+		admin.NoteStored(ctx, "this user")
 		if err := s.checkConsoleUser(ctx, b.Name); err != nil {
 			return err
 		}

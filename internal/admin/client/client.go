@@ -33,6 +33,9 @@ const backupTimeout = time.Hour
 
 // Client asks one broker.
 type Client struct {
+	// Warn is called with the broker's warning about what a request has made. It may be nil.
+	Warn func(text string)
+
 	http          *http.Client
 	base          string // the URL of the broker
 	authorization string // the header; empty: none
@@ -116,7 +119,10 @@ func overSocket(path, authorization string) *Client {
 		},
 		ResponseHeaderTimeout: headerTimeout,
 	}
-	return &Client{&http.Client{Transport: t, CheckRedirect: stay}, "http://unio", authorization}
+	return &Client{
+		http: &http.Client{Transport: t, CheckRedirect: stay}, base: "http://unio",
+		authorization: authorization,
+	}
 }
 
 func overTCP(o Options) (*Client, error) {
@@ -137,8 +143,8 @@ func overTCP(o Options) (*Client, error) {
 		}
 	}
 	return &Client{
-		&http.Client{Transport: t, CheckRedirect: stay}, strings.TrimSuffix(o.URL, "/"),
-		o.authorization(),
+		http: &http.Client{Transport: t, CheckRedirect: stay}, base: strings.TrimSuffix(o.URL, "/"),
+		authorization: o.authorization(),
 	}, nil
 }
 
@@ -259,6 +265,9 @@ func (c *Client) Send(
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the broker is not responding: %w", err)
+	}
+	if text := answer.Header.Get("Unio-Warning"); text != "" && c.Warn != nil {
+		c.Warn(text)
 	}
 	if answer.StatusCode < 300 {
 		return answer, nil

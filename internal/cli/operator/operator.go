@@ -11,6 +11,7 @@ import (
 	"os"
 	"runtime"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -185,6 +186,8 @@ func (t *target) asks(
 		if err != nil {
 			return err
 		}
+		var once sync.Once // A command may send a request for each of its arguments.
+		c.Warn = func(text string) { once.Do(func() { warn(cmd, printable(text)) }) }
 		return t.explain(run(cmd, c, args))
 	}
 }

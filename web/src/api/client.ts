@@ -46,6 +46,13 @@ export function onSessionLost(f: () => void) {
   lost = f
 }
 
+// warned is called with the broker's warning about what a request has made.
+let warned: (text: string) => void = () => undefined
+
+export function onWarning(f: (text: string) => void) {
+  warned = f
+}
+
 // All addresses are relative to the page, so that the console works below any path.
 export const api = createClient<paths>({
   baseUrl: '.',
@@ -58,6 +65,10 @@ export const api = createClient<paths>({
         throw e
       }
       throw new Problem(0, 'unreachable', 'The broker is not responding.')
+    }
+    const warning = answer.headers.get('Unio-Warning')
+    if (warning) {
+      warned(warning)
     }
     if (answer.ok) {
       return answer

@@ -30,7 +30,7 @@ export function Setup() {
   if (plan.data && !skipped) {
     return <Install token={token} plan={plan.data} skip={() => setSkipped(true)} />
   }
-  return <OnlyOperator token={token} obstacle={plan.error} skipped={skipped} />
+  return <OnlyOperator token={token} obstacle={plan.error} />
 }
 
 // UsedLink is what a bookmark of the setup link leads to.
@@ -49,7 +49,7 @@ function UsedLink() {
 }
 
 // OnlyOperator creates the first operator, and leaves the broker as it is.
-function OnlyOperator({ token, obstacle, skipped }: { token: string; obstacle: unknown; skipped: boolean }) {
+function OnlyOperator({ token, obstacle }: { token: string; obstacle: unknown }) {
   const client = useQueryClient()
   const navigate = useNavigate()
   const [operator, setOperator] = useState(firstOperator)
@@ -64,10 +64,7 @@ function OnlyOperator({ token, obstacle, skipped }: { token: string; obstacle: u
   return (
     <Door title="Welcome to Unio">
       {cannotSetUp && <p className="warn break">This page cannot set up the broker: {told(obstacle)}</p>}
-      <p className="muted">
-        Choose a name and password for the first operator, who gets the admin role.
-        {(cannotSetUp || skipped) && ' The broker has no configuration, so it forgets the operator when it stops.'}
-      </p>
+      <p className="muted">Choose a name and password for the first operator, who gets the admin role.</p>
       <form
         onSubmit={(e) => {
           e.preventDefault()

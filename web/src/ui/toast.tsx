@@ -1,5 +1,5 @@
 import { Toast } from '@base-ui/react/toast'
-import { told } from '../api/client'
+import { onWarning, told } from '../api/client'
 import { ToastList } from './toastlist'
 
 // Short notes about what was done, in a corner.
@@ -17,6 +17,9 @@ export function say(title: string, undo?: () => void) {
 export function sayError(error: unknown) {
   manager.add({ title: told(error), type: 'error', priority: 'high', timeout: 10_000 })
 }
+
+// With one id, a series of requests leaves one note.
+onWarning((title) => manager.add({ id: 'warning', title, type: 'error', priority: 'high', timeout: 10_000 }))
 
 export function Toasts() {
   return (
