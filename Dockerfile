@@ -19,6 +19,8 @@ COPY --from=build /image /
 # Docker mounts the shorter path first. So a volume that the user mounts at /mosquitto/data covers
 # this one, whereas a volume declared there would cover the user's at /data.
 VOLUME ["/data", "/log"]
+# A configuration without a persistence line stores its data here.
+ENV UNIO_DEFAULT_DATA=/data
 EXPOSE 1883 8883 9883
 HEALTHCHECK --start-period=30s CMD ["/docker-healthcheck.sh"]
 ENTRYPOINT ["/docker-entrypoint.sh"]

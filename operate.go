@@ -126,6 +126,17 @@ func (s *Server) Folders() []string {
 	return folders
 }
 
+// Loaded is what a server has found in its store at the start.
+type Loaded = brokerpart.Loaded
+
+// Loaded returns what Start has found in the store, before any client was served.
+func (s *Server) Loaded() Loaded { return s.loaded }
+
+func (s *Server) countLoaded() error {
+	s.loaded = s.brokerPart.CountLoaded()
+	return nil
+}
+
 // SetupLink returns a link with which somebody on this machine makes the first operator, within an
 // hour. It is empty if there are operators already, or if no admin listener has a loopback address.
 func (s *Server) SetupLink() string { return s.admin.SetupLink() }

@@ -45,6 +45,7 @@
 //     [Server.GiveAuditTo].
 //   - Signals and service managers: [Server.Save], [Server.ReopenAudit], [Server.ReloadRefused],
 //     [Server.PrintSubscriptions], and the fields KeyLog, Progress and HoldLogin of [Server].
+//   - What the start has found in the store: [Server.Loaded], with the type [Loaded].
 //   - The first start without a configuration: the field Installer of [Server].
 package unio
 
@@ -189,6 +190,7 @@ type Server struct {
 	stopping chan struct{}                 // closed by Shutdown
 	inForce  atomic.Pointer[config.Config] // the configuration that is in use; Reload replaces it
 	first    *config.Config                // that of the start
+	loaded   Loaded                        // what the start has found in the store
 	pending  atomic.Pointer[[]string]      // what the last reload could not change
 	// hasAuditedRefusal is set from a Reload that fails until the ReloadRefused that follows it.
 	hasAuditedRefusal atomic.Bool
@@ -351,7 +353,7 @@ func (s *Server) make() {
 		// These close last, when all clients have left.
 		s.eventLog, part.Closer(s.sys.RecordLateDrops),
 		s.access, s.access.Audit, part.Setting(s.observe), s.spans, s.brokerPart,
-		s.cluster, s.memory,
+		s.cluster, part.Starter(s.countLoaded), s.memory,
 		part.Starter(s.eventLog.BeginSaving),
 		s.sys, s.traces, part.Setting(s.enableControl), s.review.LoadBans(), s.console, s.tenants,
 		firstlogin.New(log, s.console, s.operators),

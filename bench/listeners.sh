@@ -45,7 +45,7 @@ start() {
 		{
 			# mosquitto 2.0.11 does not start if all its listeners are for WebSocket, so it also
 			# gets a Unix socket
-			printf '%s\n' "allow_anonymous true" "user $(id -un)" "log_type error" "listener 0 $work/sock" "listener $port 127.0.0.1" "$@"
+			printf '%s\n' "allow_anonymous true" "persistence false" "user $(id -un)" "log_type error" "listener 0 $work/sock" "listener $port 127.0.0.1" "$@"
 		} >"$work/conf"
 		command=$work/unio
 		if [ "$broker" = mosquitto ]; then

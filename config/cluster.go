@@ -136,7 +136,7 @@ var clusterOptions = []Option{
 		Kind:  Text,
 		Fixed: true,
 		Doc: "The name of the cluster that this node belongs to: see docs/cluster.md. Without it " +
-			"the broker is standalone. Requires persistence true.",
+			"the broker is standalone. Requires persistence.",
 		set: func(t *target, v value) error { return setOnce(&t.cfg.Cluster.Name, v.text) },
 	},
 	brokerNumber("cluster_replicas", 3, 9, "", "",

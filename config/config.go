@@ -87,6 +87,9 @@ type Config struct {
 	Persistence         bool
 	PersistenceLocation string
 	PersistenceFile     string
+	// DefaultFolder is what PersistByDefault has been given. It is empty for a program that embeds
+	// the broker, which stores nothing unless it says so.
+	DefaultFolder string
 	// SQLiteFile is the file in which Mosquitto's SQLite plugin keeps its data; empty if no line
 	// names the plugin. Unio does not read this file.
 	SQLiteFile string
@@ -188,6 +191,7 @@ type Config struct {
 	// some of Mosquitto's defaults, so these apply where Origin finds no line.
 	AsMosquitto bool
 
+	file string // See File.
 	// the lines of the files and of the command line that set a value, see Settings
 	lines     []line
 	sectionOf []int // for each listener the section of its lines; nil: 0 for all listeners
@@ -297,6 +301,9 @@ func Default() *Config {
 	p.finish()
 	return p.cfg
 }
+
+// File returns the path that Load has read. It is empty if the configuration comes from no file.
+func (c *Config) File() string { return c.file }
 
 // UsePorts makes the broker listen on the loopback addresses at the given ports instead of the
 // default port. As in Mosquitto, it has no effect if the file names a listener.

@@ -1,7 +1,5 @@
 package config
 
-import "errors"
-
 // Delayed has the options of delayed messages.
 type Delayed struct {
 	// On gives the topic prefix $delayed/ its meaning.
@@ -13,7 +11,7 @@ type Delayed struct {
 
 var (
 	delayedMessages = brokerBool("delayed_messages", "false", "Publishes a message to "+
-		"$delayed/SECONDS/TOPIC to TOPIC when that time has passed. It needs persistence true. "+
+		"$delayed/SECONDS/TOPIC to TOPIC when that time has passed. It needs persistence. "+
 		"Turning it off deletes the messages that wait. See docs/delayed.md.",
 		func(c *Config) *bool { return &c.Delayed.On })
 	maxDelayedBytes = brokerNumber("max_delayed_bytes", 1, 1<<53, "bytes", "256000000",
@@ -25,10 +23,3 @@ var (
 			"exceeded). Each takes about 150 bytes of memory.",
 		func(c *Config) *int { return &c.Delayed.MaxMessages })
 )
-
-func (p *parser) checkDelayed(cfg *Config) {
-	if cfg.Delayed.On && !cfg.Persistence {
-		p.failAt(cfg.Origin("delayed_messages", -1), "delayed_messages",
-			errors.New("expected persistence true: delayed messages wait on the disk"))
-	}
-}

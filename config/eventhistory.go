@@ -42,7 +42,7 @@ var eventHistorySize = Option{
 	Fixed: true,
 	Doc: "The largest size of the file that keeps the connects, disconnects, refusals and drops " +
 		"of clients across restarts, at least 100000. It also stays within a 32nd of " +
-		"memory_limit. The list of offline clients adds to it. It needs persistence true. " +
+		"memory_limit. The list of offline clients adds to it. It needs persistence. " +
 		"With 0, no events are saved.",
 	set: func(t *target, v value) error {
 		if v.number > 0 && v.number < minEventHistory {

@@ -19,6 +19,7 @@ const maxLine = 1 << 20
 // error is of type [Errors].
 func Load(path string) (*Config, error) {
 	p := newParser()
+	p.cfg.file = path
 	p.readFile(path)
 	return p.result()
 }
@@ -27,6 +28,7 @@ func Load(path string) (*Config, error) {
 // mistakes ask for. It is for looking at the files that it names, and not for running a broker.
 func Check(path string) (*Config, error) {
 	p := newParser()
+	p.cfg.file = path
 	p.readFile(path)
 	if _, err := p.result(); err != nil {
 		return p.cfg, err

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -27,6 +28,30 @@ func (c *Config) MosquittoDB() string {
 
 // StorePath returns the folder for stored data.
 func (c *Config) StorePath() string { return c.MosquittoDB() + ".unio" }
+
+// HasPersistenceLine reports whether a line or a flag says if the broker stores its data.
+func (c *Config) HasPersistenceLine() bool { return c.Origin("persistence", -1) != Origin{} }
+
+// PersistByDefault turns persistence on, as the unio command does, unless a line decides about it.
+// The data goes to folder, unless PersistenceLocation names another one.
+func (c *Config) PersistByDefault(folder string) {
+	c.DefaultFolder = folder
+	if !c.HasPersistenceLine() {
+		c.Persistence, c.PersistenceLocation = true, cmp.Or(c.PersistenceLocation, folder)
+	}
+}
+
+// UsesDefaultFolder reports whether the data is in a folder that only PersistByDefault has named.
+func (c *Config) UsesDefaultFolder() bool {
+	return c.Persistence && !c.HasPersistenceLine() && c.DefaultFolder != "" &&
+		c.Origin("persistence_location", -1) == Origin{}
+}
+
+// StoreNothing turns persistence off whatever the file says, as --ephemeral does.
+func (c *Config) StoreNothing() {
+	c.Persistence = false
+	c.note(line{option: "persistence", text: "false", at: CommandLine, section: broker})
+}
 
 func setPersistenceSync(c *Config, text string) error {
 	mode, rest := cutWord(text)

@@ -151,8 +151,13 @@ func (c *Config) section(listener int) int {
 
 // defaultOf returns the value that an option has if no line sets it.
 func (c *Config) defaultOf(option string, listener int) string {
-	if option == "allow_anonymous" && listener >= 0 {
+	switch {
+	case option == "allow_anonymous" && listener >= 0:
 		return strconv.FormatBool(c.Listeners[listener].AllowAnonymous)
+	case option == "persistence":
+		return strconv.FormatBool(c.Persistence)
+	case option == "persistence_location":
+		return c.PersistenceLocation
 	}
 	if o := options().lookup(option); o != nil {
 		return o.Default

@@ -243,9 +243,10 @@ var globalOptions = []Option{
 			"them. This line must be above those options.",
 		set: func(t *target, v value) error { return t.perListener(v.on) },
 	},
-	brokerBool("persistence", "false", "Keeps sessions, subscriptions, queued messages and "+
-		"retained messages on disk. Without it they are only in memory, and are lost when the "+
-		"broker stops.",
+	brokerBool("persistence", "", "Keeps sessions, subscriptions, queued messages and retained "+
+		"messages on disk. With false they are only in memory, and are lost when the broker "+
+		"stops. Default: true, but false under the name mosquitto and in a Go program that "+
+		"embeds the broker. See docs/concepts.md.",
 		func(c *Config) *bool { return &c.Persistence }).fixed().alias("retained_persistence"),
 	{
 		Name: "persistence_file", Kind: Text, Default: "mosquitto.db", Fixed: true,
@@ -263,9 +264,11 @@ var globalOptions = []Option{
 			"can lose that much of it, and kill -9 one second. A lower value wears an SD card "+
 			"faster.",
 		func(c *Config) *int { return &c.PersistenceLazySync }).fixed(),
-	brokerText("persistence_location", "The data directory. Default: the working directory. The "+
-		"environment variable MOSQUITTO_PERSISTENCE_LOCATION overrides it. Only one broker at a "+
-		"time can use the directory.",
+	brokerText("persistence_location", "The data directory. Default: the working directory "+
+		"with the line persistence true, and without a persistence line a folder for this "+
+		"configuration that the start names. The environment variable "+
+		"MOSQUITTO_PERSISTENCE_LOCATION overrides it. Only one broker at a time can use the "+
+		"directory.",
 		func(c *Config) *string { return &c.PersistenceLocation }).fixed(),
 	brokerNumber("persistence_reserve", 1_000_000, 1<<53, "bytes", "",
 		"How much space must stay free on the volume of persistence_location. When less is "+

@@ -72,10 +72,6 @@ func (p *parser) checkTenants(cfg *Config, i int) {
 	if option, err := tenantMistake(cfg, l); err != nil {
 		p.failAt(cfg.Origin(option, i), option, err)
 	}
-	if l.Tenants.Kind != "" && !cfg.Persistence {
-		p.warnAt(cfg.Origin("tenant_from", i), "tenant_from",
-			"without persistence true, a restart deletes all tenants")
-	}
 }
 
 // tenantMistake returns an option of a listener that does not fit its tenants, and why.

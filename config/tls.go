@@ -55,7 +55,6 @@ func (t *TLS) On() bool { return t.CertFile != "" || t.PSKHint != "" || len(t.AC
 
 // check finds options of a listener that contradict each other, and options that have no effect.
 func (p *parser) check() {
-	p.checkDelayed(p.cfg)
 	p.checkS3(p.cfg)
 	p.checkListeners(p.cfg)
 	p.checkListeners(p.cfg.ForAdmin())

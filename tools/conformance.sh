@@ -6,19 +6,12 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 log=$(mktemp)
-pid=
-trap '[ -z "$pid" ] || { kill "$pid"; wait "$pid" || true; }; rm -f "$log"' EXIT
+exec 3< <(exec bin/unio -p 0 2>"$log")
+pid=$!
+trap 'kill "$pid" 2>/dev/null || true; wait "$pid" || true; rm -f "$log"' EXIT
 
-for _ in 1 2 3 4 5; do
-	port=$((20000 + RANDOM % 10000))
-	bin/unio -p "$port" 2>"$log" &
-	pid=$!
-	until grep -q ' running$' "$log" || ! kill -0 "$pid" 2>/dev/null; do sleep 0.05; done
-	if kill -0 "$pid" 2>/dev/null; then
-		bin/unio test --broker "127.0.0.1:$port" --offers default-limits,no-subscribers-code,broker-aliases testdata/v3 testdata/v5
-		exit
-	fi
-	pid=
-done
-cat "$log" >&2
-exit 1
+if ! read -r port <&3; then
+	cat "$log" >&2
+	exit 1
+fi
+bin/unio test --broker "127.0.0.1:$port" --offers default-limits,no-subscribers-code,broker-aliases testdata/v3 testdata/v5

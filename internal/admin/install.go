@@ -107,8 +107,8 @@ func (a *API) setupPlan(ctx context.Context, via ProxyHeaders, token string) (Se
 			"only a browser on the broker's host may do so, directly or through an SSH tunnel")
 	}
 	if len(a.o.Accounts.Users()) > 0 {
-		return SetupPlan{}, cannotSetUp(errors.New("the broker has operators, who would be " +
-			"lost. Restart it, and open the new link"))
+		return SetupPlan{}, cannotSetUp(errors.New("the broker has an operator already. " +
+			"'unio init' writes the same files"))
 	}
 	return plan, cannotSetUp(err)
 }

@@ -74,6 +74,10 @@ func (bp *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 		bp.cfg = cfg
 		bp.Refresh()
 	}}
+	var err error
+	if p.Warnings, err = checkWithoutStore(cfg); err != nil {
+		return p, err
+	}
 	if err := bp.checkMemory(cfg); err != nil || !bp.started {
 		return p, err
 	}

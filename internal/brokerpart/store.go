@@ -1,6 +1,7 @@
 package brokerpart
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -116,12 +117,17 @@ func CheckSpace(cfg *config.Config) []config.Warning {
 	if err == nil {
 		return nil
 	}
-	at := cfg.Origin("persistence", -1)
+	at := originOfStore(cfg)
 	return []config.Warning{{
 		File: at.File, Line: at.Line, Option: "persistence",
 		Msg: err.Error() + "; the broker will refuse what it must store. Free some space, set " +
 			"persistence_location to another volume, or persistence_reserve to a lower value",
 	}}
+}
+
+// originOfStore returns the line that asks for the store, or only the file if it has no such line.
+func originOfStore(cfg *config.Config) config.Origin {
+	return cmp.Or(cfg.Origin("persistence", -1), config.Origin{File: cfg.File()})
 }
 
 // MountPoints returns what the upgrade of a store needs to know of the listeners.
@@ -141,7 +147,7 @@ func CheckStore(cfg *config.Config) (warnings []config.Warning, _ error) {
 	if !cfg.Persistence {
 		return nil, nil
 	}
-	path, at := cfg.StorePath(), cfg.Origin("persistence", -1)
+	path, at := cfg.StorePath(), originOfStore(cfg)
 	notes, err := disk.Check(path, MountPoints(cfg), format.Tables())
 	switch {
 	case errors.Is(err, syscall.ENOTDIR): // the check of folders reports it

@@ -23,7 +23,7 @@ func check(cmd *cobra.Command, f *flags) error {
 	cfg, err := config.Check(f.configFile)
 	mistakes = mistakes.Add(err, "", 0, "")
 	useEnvironment(cfg)
-	cfg.UsePorts(f.ports...)
+	f.usePortsAndFolder(cfg)
 	warnings, err := inspect.Files(cfg, f.configFile)
 	mistakes = mistakes.Add(err, "", 0, "")
 	older, err := cluster.CheckState(cfg)

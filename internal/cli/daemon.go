@@ -24,8 +24,9 @@ const (
 // isDaemon reports whether this process is the one that startDaemon started.
 func isDaemon() bool { return os.Getenv(daemonEnv) != "" }
 
-// startDaemon starts the daemon and waits until it serves, or ends.
-func startDaemon() error {
+// startDaemon starts the daemon and waits until it serves, or ends. With keepsStdout the
+// daemon can write to standard output until then.
+func startDaemon(keepsStdout bool) error {
 	program, err := os.Executable()
 	if err != nil {
 		return complain(exit.Failure,
@@ -40,6 +41,9 @@ func startDaemon() error {
 	cmd.Args[0] = os.Args[0] // syslog shows the name that the program was started with
 	cmd.Env = append(os.Environ(), daemonEnv+"=1")
 	cmd.Stderr = os.Stderr
+	if keepsStdout {
+		cmd.Stdout = os.Stdout
+	}
 	cmd.ExtraFiles = []*os.File{child}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	err = errors.Join(cmd.Start(), child.Close())

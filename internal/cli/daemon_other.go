@@ -10,7 +10,7 @@ import (
 
 func isDaemon() bool { return false }
 
-func startDaemon() error {
+func startDaemon(bool) error {
 	return complain(exit.Invalid,
 		errors.New("-d: this system has no daemons; start unio as a service"))
 }

@@ -30,6 +30,7 @@ var onlyParsed = map[string]string{
 	"unio kick se":     "needs a connected client",
 	"unio ask":         "needs a connected client",
 	"unio -c":          "runs until it is stopped",
+	"unio -p":          "runs until it is stopped",
 	"--follow":         "runs until it is interrupted",
 	"unio pub":         "needs a broker at the default port",
 	"unio sub":         "needs a broker at the default port",

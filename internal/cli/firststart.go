@@ -14,6 +14,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/account"
 	"github.com/uniomq/unio/internal/cli/ask"
+	"github.com/uniomq/unio/internal/cli/datadir"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/cli/setup"
 	"github.com/uniomq/unio/internal/lib/files"
@@ -27,11 +28,11 @@ const setupHostVariable = "UNIO_SETUP_HOST"
 // the console. It then stops, and the same process starts again with the new files.
 func serveWithSetup(cmd *cobra.Command, program Program, f *flags) error {
 	f.setupHost = os.Getenv(setupHostVariable)
-	if f.remoteSetup && (f.configFile != "" || f.testConfig || f.daemon) {
+	if f.remoteSetup && (f.configFile != "" || f.testConfig || f.daemon || f.isEphemeral) {
 		return exit.Usage(exit.Invalid, errors.New("--remote-setup is for a broker that has no "+
-			"configuration yet: expected it without -c, -d and --test-config"))
+			"configuration yet: expected it without -c, -d, --ephemeral and --test-config"))
 	}
-	if f.configFile != "" || f.testConfig {
+	if f.configFile != "" || f.testConfig || f.isEphemeral {
 		return serve(context.Background(), cmd, program, f, func() {})
 	}
 	folder, err := os.Getwd()
@@ -116,7 +117,7 @@ func leaveRoot(f *flags, folder string) error {
 	if err := user.Become(); err != nil {
 		return fmt.Errorf("change to %s: %w", user.Name, err)
 	}
-	return nil
+	return datadir.ForgetHome()
 }
 
 // setupObstacle returns why the process could not go on with the files of the setup, or nil.
@@ -147,6 +148,7 @@ func (p *process) offerSetup() {
 		return
 	}
 	installer.Port, installer.ConsolePort = p.cfg.Listeners[0].Port, config.DefaultAdminPort
+	installer.HasStore = p.cfg.UsesDefaultFolder()
 	p.server.Installer = installer
 	if advice := installer.UnusedConfiguration(); advice != "" {
 		p.log.Warn("The broker runs without a configuration, but " + advice)

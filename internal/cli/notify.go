@@ -25,10 +25,10 @@ func extendStart() {
 }
 
 // takeSockets gives the server the sockets that the service manager has opened, see
-// sd_listen_fds(3).
+// sd_listen_fds(3), and those of -p 0.
 func (p *process) takeSockets() error {
 	sockets, err := activation.Listeners()
-	p.server.Sockets = sockets
+	p.server.Sockets = append(sockets, p.flags.sockets...)
 	return err
 }
 

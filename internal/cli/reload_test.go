@@ -51,7 +51,7 @@ func TestSIGHUPReloadsOrKeepsWhatWasInForce(t *testing.T) {
 	p.Signal(syscall.SIGHUP)
 	p.Await(`Warning: listener 127\.0\.0\.1:1 is new and is not opened; this needs a restart$`)
 	p.Signal(syscall.SIGUSR1)
-	p.Await(`^now: There is nothing to save`)
+	p.Await(`^now: All stored data was synced to disk`)
 	conn := clitest.Dial(t, port, mqtt.V311)
 	exchange(t, conn, hello, "20020000")
 
@@ -93,7 +93,7 @@ func awaitRotation(t *testing.T, p *clitest.Process, path string) {
 		return err
 	})
 	p.Signal(syscall.SIGUSR1) // the broker handles one signal after the other
-	p.Await("There is nothing to save")
+	p.Await("All stored data was synced to disk")
 }
 
 func TestSIGUSR2PrintsTheSubscriptions(t *testing.T) {

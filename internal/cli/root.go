@@ -2,6 +2,8 @@ package cli
 
 import (
 	"fmt"
+	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -9,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/internal/admin/client"
+	"github.com/uniomq/unio/internal/cli/datadir"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/cli/setup"
 )
@@ -23,6 +26,12 @@ type flags struct {
 	daemon     bool
 	keyLog     string
 	problems   []string // They become Config.Problems.
+	// isEphemeral is true for a broker that stores nothing, and has no default admin listeners.
+	isEphemeral bool
+	// sockets are open on the ports that -p 0 has taken.
+	sockets []net.Listener
+	// folder is the default folder for data. It is nil until a configuration has been read.
+	folder *datadir.Default
 	// remoteSetup offers the setup to a browser on another host.
 	remoteSetup bool
 	// setupHost is the value of setupHostVariable.
@@ -61,12 +70,16 @@ Without a configuration file it listens on port 1883 on localhost only and
 accepts all clients. The file has the syntax of mosquitto.conf(5). Without arguments
 and on a terminal, it reads the unio.conf of the current folder, if that is yours.
 
-'unio init' writes a configuration with LAN access, a user, TLS and persistence.
+It stores sessions and messages unless the file has 'persistence false', and says where.
+
+'unio init' writes a configuration with LAN access, a user and TLS.
 The web console is at http://127.0.0.1:9883, and 'unio console' logs you in.`,
 		Example: `  unio -c unio.conf
-  unio -c unio.conf --test-config  # only check the file`,
+  unio -c unio.conf --test-config  # only check the file
+  unio -p 0                        # a broker for a test`,
 		Version: program.Version,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			f.isEphemeral = f.isEphemeral || slices.Contains(f.ports, 0)
 			return serveWithSetup(cmd, program, &f)
 		},
 		DisableFlagsInUseLine: true,
@@ -79,7 +92,10 @@ The web console is at http://127.0.0.1:9883, and 'unio console' logs you in.`,
 	fs.StringVarP(&f.configFile, "config-file", "c", "", "read the configuration from `FILE`")
 	fs.BoolVarP(&f.daemon, "daemon", "d", false, "run in the background once the broker is ready")
 	fs.VarP(&f.ports, "port", "p",
-		"listen on `PORT`; may be repeated; ignored if the file names a listener")
+		"listen on `PORT`; may be repeated; ignored if the file names a listener; "+
+			"0 is --ephemeral on a free port")
+	fs.BoolVar(&f.isEphemeral, "ephemeral", false,
+		"for tests: store nothing, open no console, and print the port when clients can connect")
 	fs.BoolVarP(&f.verbose, "verbose", "v", false, "log everything, whatever the file says")
 	fs.BoolVarP(&f.quiet, "quiet", "q", false, "log nothing, whatever the file says")
 	fs.BoolVar(&f.testConfig, "test-config", false,
@@ -106,8 +122,8 @@ func (p *ports) String() string {
 // Set adds a port.
 func (p *ports) Set(s string) error {
 	port, err := strconv.ParseUint(s, 10, 16)
-	if err != nil || port == 0 {
-		return fmt.Errorf("expected a port, 1 to 65535")
+	if err != nil {
+		return fmt.Errorf("expected a port, 1 to 65535, or 0 for a free one")
 	}
 	*p = append(*p, uint16(port))
 	return nil

@@ -15,7 +15,7 @@ import (
 
 	"github.com/uniomq/unio"
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/cli/account"
+	"github.com/uniomq/unio/internal/cli/datadir"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/cores"
@@ -51,9 +51,12 @@ func serve(ctx context.Context, cmd *cobra.Command, program Program, f *flags, r
 		return check(cmd, f)
 	}
 	if f.daemon && !isDaemon() {
-		return startDaemon()
+		return startDaemon(f.isEphemeral)
 	}
-	cfg, err := configure(f)
+	if err := f.takeFreePorts(); err != nil {
+		return complain(exit.Failure, err)
+	}
+	cfg, err := configureStart(f)
 	if err != nil {
 		return complain(startStatus(err), err)
 	}
@@ -79,8 +82,14 @@ func serve(ctx context.Context, cmd *cobra.Command, program Program, f *flags, r
 	if f.isBrief {
 		p.logFully()
 	}
+	p.describeData()
 	log.Info("unio version " + version + " running")
 	p.welcome()
+	if f.isEphemeral {
+		if err := printPorts(cmd.OutOrStdout(), cfg); err != nil {
+			log.Warn("print the port: " + err.Error())
+		}
+	}
 	ready()
 	if err := notify("READY=1"); err != nil {
 		log.Warn("notify the service manager: " + err.Error())
@@ -120,9 +129,8 @@ func (p *process) followLoad() (stop func()) {
 // start starts the broker; when it returns nil, clients are served. All that needs root comes
 // first: the process stops being root before it serves the first client.
 func (p *process) start(ctx context.Context) error {
-	accountOf := account.Of
-	if p.cfg.AsMosquitto {
-		accountOf = account.AsMosquitto
+	if err := p.takeOver(); err != nil {
+		return report(p.log.Logger, exit.Failure, err)
 	}
 	user, err := accountOf(p.cfg)
 	if err == nil {
@@ -230,9 +238,18 @@ func (p *process) finish(err error) error {
 	return nil
 }
 
-// load returns the configuration in a file. If the name is empty, it returns the default
-// configuration.
+// load returns the configuration that a broker has if it is started with a file, or without one if
+// the name is empty.
 func load(file string) (*config.Config, error) {
+	cfg, err := read(file)
+	if err == nil {
+		persistByDefault(cfg, datadir.Of(cfg))
+	}
+	return cfg, err
+}
+
+// read is load without the default folder.
+func read(file string) (*config.Config, error) {
 	cfg := config.Default()
 	if file != "" {
 		var err error
@@ -255,12 +272,15 @@ func useEnvironment(cfg *config.Config) {
 
 // configure returns the configuration in the file, changed by the flags.
 func configure(f *flags) (*config.Config, error) {
-	cfg, err := load(f.configFile)
+	cfg, err := read(f.configFile)
+	if err == nil {
+		err = f.checkFreePorts(cfg)
+	}
 	if err != nil {
 		return nil, err
 	}
-	cfg.UsePorts(f.ports...)
-	cfg.Problems = f.problems
+	cfg.Problems = slices.Clone(f.problems)
+	f.usePortsAndFolder(cfg)
 	if f.setupHost != "" && f.installer == nil && !slices.Contains(cfg.Admin.Hosts, f.setupHost) {
 		cfg.Warnings = append(cfg.Warnings, config.Warning{
 			File: f.configFile, Option: setupHostVariable,
@@ -274,6 +294,9 @@ func configure(f *flags) (*config.Config, error) {
 	case f.verbose:
 		cfg.SetLogTypes(config.LogAll)
 	}
+	if f.isEphemeral {
+		return cfg, nil // The default admin listeners would collide with those of other brokers.
+	}
 	socket, err := f.adminSocket()
 	if err != nil {
 		cfg.Warnings = append(cfg.Warnings,
@@ -284,6 +307,18 @@ func configure(f *flags) (*config.Config, error) {
 		f.installer.OpenConsole(cfg)
 	}
 	return cfg, nil
+}
+
+// usePortsAndFolder applies the flags that decide where a broker listens, and where its data is.
+func (f *flags) usePortsAndFolder(cfg *config.Config) {
+	cfg.UsePorts(f.ports...)
+	if f.isEphemeral {
+		cfg.StoreNothing()
+	}
+	if f.folder == nil {
+		f.folder = new(datadir.Of(cfg))
+	}
+	persistByDefault(cfg, *f.folder)
 }
 
 // startStatus returns the exit status for an error in the configuration when the broker starts. It

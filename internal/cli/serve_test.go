@@ -125,7 +125,7 @@ func TestStartsAndTestsOfAConfigurationHaveMosquittosStatus(t *testing.T) {
 		{"a flag without its value", []string{"-c"}, exit.Invalid, "-c"},
 		{"an unknown flag", []string{"-x"}, exit.Invalid, "-x"},
 		{"an argument", []string{"foo"}, exit.Invalid, "foo"},
-		{"no port", []string{"-p", "0"}, exit.Invalid, "expected a port, 1 to 65535"},
+		{"no port", []string{"-p", "65536"}, exit.Invalid, "expected a port, 1 to 65535"},
 		{
 			"a plugin",
 			[]string{"-c", clitest.File(t, "plugin /x.so", "plugin_opt_y z")},

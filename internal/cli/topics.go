@@ -60,6 +60,9 @@ list the other statuses of these commands. docs/tools.md has those of all comman
 
   MOSQUITTO_PERSISTENCE_LOCATION  the data directory; overrides
                                   persistence_location in the configuration
+  STATE_DIRECTORY,                where each configuration without a persistence line gets
+  XDG_STATE_HOME, HOME            a data directory; the first one that is set counts
+  UNIO_DEFAULT_DATA               that data directory itself, also under the name mosquitto
   MOSQUITTO_DYNSEC_PASSWORD       the password of the first administrator, if the broker
                                   creates the dynamic security file
   PUID, PGID                      the ids of the user and the group that the broker runs

@@ -88,7 +88,7 @@ func discardEmptyStore(cfg *config.Config) error {
 // folder has data. It wraps disk.ErrInUse if a broker has the store open.
 func checkNoData(dir string) error {
 	// CheckEmpty objects to any content, also to lost+found and to what a broker writes by itself.
-	// isEmptyFolder and findData excuse these two.
+	// isEmptyFolder and FindData excuse these two.
 	found := disk.CheckEmpty(dir)
 	if found == nil || isEmptyFolder(dir) {
 		return nil
@@ -100,7 +100,7 @@ func checkNoData(dir string) error {
 	if err != nil {
 		return found // the folder has other files than a store
 	}
-	return errors.Join(findData(r), r.Close())
+	return errors.Join(FindData(r), r.Close())
 }
 
 // checkNoDataWhileRunning checks a store that a running broker has locked. It restores a backup
@@ -128,9 +128,9 @@ func checkNoDataWhileRunning(dir string) error {
 	return checkNoData(copied)
 }
 
-// findData returns an error that wraps disk.ErrNotEmpty and names the first data in a store: a
+// FindData returns an error that wraps disk.ErrNotEmpty and names the first data in a store: a
 // record, a session, a queued message or a retained one. It ignores what a broker writes by itself.
-func findData(r *disk.Reader) error {
+func FindData(r *disk.Reader) error {
 	has := func(what string, args ...any) error {
 		return fmt.Errorf("%w: it has %s", disk.ErrNotEmpty, fmt.Sprintf(what, args...))
 	}

@@ -238,7 +238,7 @@ func open(
 		if s, there := passed.tcp(a, int(l.Port)); there {
 			if s != nil {
 				log.Log(context.Background(), mosqlog.LevelInformation,
-					fmt.Sprintf("Using the service manager's socket at %s.", s.Addr()))
+					fmt.Sprintf("Using the open socket at %s.", s.Addr()))
 				opened = append(opened, s)
 			}
 			continue

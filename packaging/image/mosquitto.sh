@@ -2,6 +2,10 @@
 # This is /usr/sbin/mosquitto in the image. It prepares the data volume, and becomes the broker.
 data=/mosquitto/data/
 
+# Unlike Mosquitto, the image also stores its data if the configuration has no persistence line. The
+# Dockerfile sets this too, but some runtimes replace the environment.
+export UNIO_DEFAULT_DATA="${UNIO_DEFAULT_DATA-/data}"
+
 config='' previous='' only_test=''
 for argument; do
 	case $previous in -c | --config | --config-file) config=$argument ;; esac

@@ -105,6 +105,10 @@ start
 inside /bin/sh -c 'mosquitto_pub -t alive -n || exit 1'
 inside /bin/sh -c 'mosquitto_sub -t "\$SYS/#" -C 1 -i healthcheck -W 20 | grep -q .'
 [ "$(inside pidof mosquitto)" = 1 ]
+keep # That file has no persistence line.
+stop
+start
+is_kept
 
 service "an entrypoint creates a password file that the broker can reload"
 configure "${persistent[@]}" 'password_file /mosquitto/data/passwd' 'acl_file /mosquitto/config/acl'

@@ -22,7 +22,7 @@ var ErrNoStore = errors.New("there is no store")
 // Reader reads a store that no broker has open. It changes nothing.
 type Reader struct {
 	db   *pebble.DB
-	lock *pebble.Lock
+	lock *pebble.Lock // It is nil after Glance.
 }
 
 // OpenReader opens the store in a folder for reading. The error may wrap ErrNoStore, ErrInUse,
@@ -40,6 +40,19 @@ func OpenReader(dir string) (*Reader, error) {
 		return nil, fmt.Errorf("store: %s: %w", dir, errors.Join(err, lock.Close()))
 	}
 	return &Reader{db: db, lock: lock}, nil
+}
+
+// Glance is OpenReader without the lock, so that it cannot make the start of a broker fail. If a
+// broker has the store open, what it reads may be old, and reading may fail.
+func Glance(dir string) (*Reader, error) {
+	db, l, err := openToRead(vfs.Default, dir)
+	if err != nil {
+		return nil, err
+	}
+	if l.old() {
+		return nil, errors.Join(ErrOldFormat, db.Close())
+	}
+	return &Reader{db: db}, nil
 }
 
 // openToRead checks and opens a store of any known format. It writes nothing, and takes no lock.
@@ -86,6 +99,9 @@ func corrupt(err error) error {
 
 // Close closes the store.
 func (r *Reader) Close() error {
+	if r.lock == nil {
+		return r.db.Close()
+	}
 	return errors.Join(r.db.Close(), r.lock.Close())
 }
 

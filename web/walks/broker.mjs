@@ -46,6 +46,7 @@ export class Broker {
 listener ${b.port} 127.0.0.1
 allow_anonymous true
 user root
+persistence false
 admin_listener ${b.adminPort}
 admin_listener 0 ${b.folder}/admin.sock
 admin_file ${b.folder}/admin.json
@@ -69,7 +70,7 @@ ${options.replaceAll('FOLDER', b.folder)}
 
   /** @param {string[]} args @param {Record<string, string>} env */
   async run(args = ['-c', this.configuration], env = {}) {
-    this.process = spawn(program, args, { env: { ...process.env, RUNTIME_DIRECTORY: this.folder, ...env } })
+    this.process = spawn(program, args, { env: { ...process.env, RUNTIME_DIRECTORY: this.folder, STATE_DIRECTORY: this.folder, ...env } })
     for (const from of [this.process.stdout, this.process.stderr]) {
       from.on('data', (part) => {
         this.output = (this.output + part).slice(-100_000)

@@ -157,6 +157,9 @@ type verdict struct {
 func (s settings) check(text string, deep bool) (v verdict) {
 	cfg, err := config.Parse(sentName, strings.NewReader(text))
 	if v.parsed = err == nil; v.parsed {
+		if folder := s.Config().DefaultFolder; folder != "" {
+			cfg.PersistByDefault(folder)
+		}
 		var more []config.Warning
 		if deep {
 			more, err = s.CheckFiles(cfg)

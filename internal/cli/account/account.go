@@ -4,6 +4,7 @@
 package account
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -88,7 +89,7 @@ func OfFolder(dir string) (*Account, error) {
 // It returns root's if there is no such user. Until the first start, Mosquitto's database or the
 // nearest folder stands for the store.
 func commonOwner(cfg *config.Config) int {
-	configurer, ok := files.OwnerOf(cfg.Origin("persistence", -1).File)
+	configurer, ok := files.OwnerOf(cmp.Or(cfg.Origin("persistence", -1).File, cfg.File()))
 	if !ok || !cfg.Persistence {
 		return 0
 	}

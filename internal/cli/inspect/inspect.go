@@ -201,6 +201,9 @@ func (c *checker) checkPlaces(user *account.Account) {
 	if !c.cfg.Persistence {
 		return
 	}
+	if c.cfg.UsesDefaultFolder() {
+		defer c.excuse(len(c.mistakes))
+	}
 	store := c.cfg.StorePath() // the broker creates it, and the folders above it
 	for {
 		above := filepath.Dir(store)
@@ -214,6 +217,16 @@ func (c *checker) checkPlaces(user *account.Account) {
 		store = inside
 	}
 	c.place("persistence_location", -1, store, user)
+}
+
+// excuse makes warnings of the mistakes from an index on, which are about the default folder.
+func (c *checker) excuse(first int) {
+	for _, m := range c.mistakes[first:] {
+		c.warnings = append(c.warnings, config.Warning{
+			File: c.path, Option: m.Option, Msg: "the broker cannot store its data: " + m.Msg,
+		})
+	}
+	c.mistakes = c.mistakes[:first]
 }
 
 // place checks the path of a file or folder that the broker creates.

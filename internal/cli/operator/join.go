@@ -20,6 +20,7 @@ import (
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cli/account"
+	"github.com/uniomq/unio/internal/cli/datadir"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/cli/jsonout"
 	"github.com/uniomq/unio/internal/cluster"
@@ -284,7 +285,10 @@ func (m *machine) writeConfig(cmd *cobra.Command, i invitation) (
 		before, text = []byte(text), text+lines
 	case err == nil:
 		// the options are for the broker, so they must come before listeners and bridges
-		if forgets, err = m.check(i); forgets {
+		if forgets, err = m.check(i); err == nil {
+			lines, err = m.withLocation(lines)
+		}
+		if forgets {
 			text = lines + "\n" + string(withoutCluster(before))
 		} else {
 			text = lines + "\n" + string(before)
@@ -303,6 +307,20 @@ func (m *machine) writeConfig(cmd *cobra.Command, i invitation) (
 		return nil, false, errors.Join(err, files.Replace(m.file, before))
 	}
 	return cfg, forgets, nil
+}
+
+// withLocation adds the default folder to the lines for a configuration that uses it. The node must
+// find its secret there, whichever user or service starts it.
+func (m *machine) withLocation(lines string) (string, error) {
+	cfg, err := m.t.load(m.file)
+	if err != nil || !cfg.UsesDefaultFolder() {
+		return lines, err
+	}
+	user, err := account.Of(cfg)
+	if err == nil {
+		err = datadir.Create(cfg, user)
+	}
+	return "persistence_location " + cfg.PersistenceLocation + "\n" + lines, files.Explain(err)
 }
 
 // check returns why the configuration cannot take an invitation, and whether it is in a cluster.

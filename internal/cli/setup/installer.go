@@ -13,6 +13,7 @@ import (
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/cli/datadir"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/host"
 )
@@ -20,12 +21,17 @@ import (
 // The TLS listener gets the first free one of tlsPortChoices ports that begin at firstTLSPort.
 const firstTLSPort, tlsPortChoices = 8883, 10
 
+// accountsFile is the default of admin_file in a data folder.
+const accountsFile = "admin.json"
+
 // Installer writes the files of "unio init" for the console's "Set up this broker".
 type Installer struct {
 	// Folder gets the files. It is an absolute path.
 	Folder string
 	// Port and ConsolePort are those of the running broker, which keeps them.
 	Port, ConsolePort uint16
+	// HasStore says that the running broker stores its data in a default folder.
+	HasStore bool
 	// Obstacle says why this process cannot go on with a configuration, or is nil.
 	Obstacle error
 	// Stop ends the running broker, so that its process can start the one with the files.
@@ -128,6 +134,9 @@ func (i *Installer) Install(plan admin.SetupPlan, choices admin.SetupChoices) er
 		err = i.writeCertificate(l, a)
 	}
 	if err == nil {
+		err = i.requestTakeover(l)
+	}
+	if err == nil {
 		err = l.writeFirstFiles(a, choices)
 	}
 	if err == nil {
@@ -137,6 +146,20 @@ func (i *Installer) Install(plan admin.SetupPlan, choices admin.SetupChoices) er
 		err = errors.Join(err, os.RemoveAll(path))
 	}
 	return files.Explain(err)
+}
+
+// requestTakeover keeps what the running broker has stored. Its API keys are copied now, because
+// the first operator joins them in one file.
+func (i *Installer) requestTakeover(l *layout) error {
+	if !i.HasStore {
+		return nil
+	}
+	isRequested, err := datadir.RequestTakeover(l.data, i.Port)
+	if err != nil || !isRequested {
+		return err
+	}
+	return datadir.CopyIfAbsent(filepath.Join(datadir.Trial(i.Port), accountsFile),
+		filepath.Join(l.data, accountsFile))
 }
 
 // Restart implements admin.Installer.
@@ -170,7 +193,7 @@ func (l *layout) writeFirstFiles(a *answers, choices admin.SetupChoices) error {
 		return err
 	}
 	operators := accounts.New(nil, nil)
-	useFile, err := operators.Prepare(filepath.Join(l.data, "admin.json"))
+	useFile, err := operators.Prepare(filepath.Join(l.data, accountsFile))
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/uniomq/unio/internal/cli/account"
 	"github.com/uniomq/unio/internal/cli/ask"
 	"github.com/uniomq/unio/internal/cli/cert"
+	"github.com/uniomq/unio/internal/cli/datadir"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/migrate/installation"
 )
@@ -101,6 +102,9 @@ func (l *layout) write(a *answers, warnings io.Writer) error {
 	}
 	if err == nil {
 		err = os.MkdirAll(l.data, 0o750)
+	}
+	if err == nil && !l.service { // The service has a store of its own.
+		a.takesOver, err = datadir.RequestTakeover(l.data, a.port)
 	}
 	if err == nil {
 		err = errors.Join(users.Save(), l.writeConfiguration(a, warnings))

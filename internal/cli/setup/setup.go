@@ -25,6 +25,9 @@ type answers struct {
 	lan, tls, lanConsole, force bool
 	port, tlsPort, consolePort  uint16
 	features
+
+	// takesOver says that the first start gets the data of a start without a configuration.
+	takesOver bool
 }
 
 // Command returns the command "unio init".
@@ -39,7 +42,8 @@ standard input is not a terminal, its first line is the password. Only flags swi
 tenants, things, and the private hosts that flows may reach.
 
 If Unio is installed as a package, it sets up the service, and needs root. Otherwise the files go
-into the current directory. It asks before it changes a file.`,
+into the current directory. It asks before it changes a file. The first start with these files
+takes over what a broker without a configuration has stored on the same port.`,
 		Example: `  unio init
   echo secret | unio init --user sensor --dir broker --name mqtt.example.com`,
 		Args: exit.NoArguments,

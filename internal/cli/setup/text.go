@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"strings"
 
+	"github.com/uniomq/unio/internal/cli/datadir"
 	"github.com/uniomq/unio/internal/cli/shell"
 	"github.com/uniomq/unio/internal/cli/systemd"
 	"github.com/uniomq/unio/internal/lib/terminal"
@@ -105,6 +106,9 @@ func (l *layout) nextSteps(a *answers) string {
 		notes += "Other devices also need a rule of the firewall:\n  netsh advfirewall firewall " +
 			`add rule name=Unio dir=in action=allow profile=private,domain program="` +
 			filepath.Join(installation.System().Config, "unio.exe") + "\"\n"
+	}
+	if a.takesOver {
+		notes += "The first start takes over the data in " + datadir.Trial(a.port) + ".\n"
 	}
 	if a.tenants {
 		notes += "Add tenants in the console. Their users log in as USER@TENANT.\n"

@@ -37,8 +37,8 @@ type storeFlags struct {
 // configuration is nil.
 func (f *storeFlags) resolve() (*config.Config, string, error) {
 	if f.configFile == "" && f.folder == "" {
-		return nil, "", exit.Usage(exit.Invalid,
-			errors.New("which store? Expected -c FILE or --store FOLDER"))
+		return nil, "", exit.Usage(exit.Invalid, errors.New("which store? Expected -c FILE or "+
+			"--store FOLDER"+f.hintAtDefault()))
 	}
 	if f.configFile == "" {
 		return nil, f.folder, nil
@@ -51,6 +51,19 @@ func (f *storeFlags) resolve() (*config.Config, string, error) {
 		return cfg, f.folder, nil
 	}
 	return cfg, cfg.StorePath(), nil
+}
+
+// hintAtDefault names the store of a broker without a configuration, if there is one. The commands
+// do not choose it themselves, because whoever forgets -c would back up the wrong broker.
+func (f *storeFlags) hintAtDefault() string {
+	cfg, err := f.load("")
+	if err != nil || !cfg.Persistence {
+		return ""
+	}
+	if exists, _ := disk.Exists(cfg.StorePath()); !exists {
+		return ""
+	}
+	return ". The broker without a configuration has " + cfg.StorePath()
 }
 
 // newFolder returns the options for a new store. They follow the configuration, which may be nil.

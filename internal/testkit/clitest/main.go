@@ -67,6 +67,7 @@ func run(m Tests, main func()) (status int, err error) {
 		os.Setenv("XDG_CONFIG_HOME", dir),
 		// Nor may their brokers take the admin socket of a real one.
 		os.Setenv("RUNTIME_DIRECTORY", dir),
+		useState(filepath.Join(dir, "state")),
 		// With the race detector, each process would sleep for a second before it ends.
 		os.Setenv("GORACE", "atexit_sleep_ms=0 "+os.Getenv("GORACE")),
 	); err != nil {

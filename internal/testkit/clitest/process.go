@@ -44,6 +44,7 @@ func RunTo(t *testing.T, w io.Writer, args ...string) *Process {
 // Launch is like [Run], but for any program.
 func Launch(t *testing.T, cmd *exec.Cmd) *Process {
 	t.Helper()
+	isolate(t, cmd)
 	return &Process{Process: testenv.Start(t, cmd), t: t}
 }
 

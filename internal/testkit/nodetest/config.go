@@ -24,7 +24,7 @@ import (
 const loopback = "127.0.0.1"
 
 // Config is the configuration of one node. Only Dir is required. Another field that is empty adds
-// no line.
+// no line, except for DataDir.
 type Config struct {
 	Dir string // the folder of the configuration file
 
@@ -84,6 +84,8 @@ func (c *Config) Content() string {
 	lines := []string{"user root"}
 	if c.DataDir != "" {
 		lines = append(lines, "persistence true", "persistence_location "+c.DataDir+"/")
+	} else {
+		lines = append(lines, "persistence false")
 	}
 	if c.Member != nil {
 		lines = append(lines, c.Member.Lines()...)

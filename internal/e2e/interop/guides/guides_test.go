@@ -217,6 +217,7 @@ func (r *reader) shell(commands string) *exec.Cmd {
 	cmd.Env = append(os.Environ(),
 		"PATH="+bin+":"+os.Getenv("PATH")+":/usr/sbin",
 		"HOME="+cmd.Dir, "XDG_CONFIG_HOME="+cmd.Dir+"/.config",
+		"STATE_DIRECTORY="+filepath.Join(r.root, "state"), // for a broker's default folder
 		"RUNTIME_DIRECTORY="+filepath.Join(r.root, "run"), // for the broker's admin socket
 		"NOTIFY_SOCKET="+r.notify(), "ROOT="+r.root, "UNIO="+clitest.Binary,
 		"PORT="+r.local("1883"))

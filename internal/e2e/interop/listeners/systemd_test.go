@@ -69,7 +69,7 @@ func TestListenersUseTheSocketsOfSystemd(t *testing.T) {
 		lines = append(lines, fmt.Sprintf("listener %d", everywhere))
 	}
 	b := startCommand(t, activate(sockets...), lines...)
-	b.await("Using the service manager's socket at " + at.String())
+	b.await("Using the open socket at " + at.String())
 	mosquitto(t, port(at)).roundTrip()
 	mosquitto(t, own).roundTrip()
 	mosquitto(t, port(secureAt), p.trust()...).roundTrip()

@@ -1,0 +1,88 @@
+package datadir
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/cluster"
+	"github.com/uniomq/unio/store/disk"
+)
+
+// maxOpened is how many stores Earlier looks into, because each one delays the start.
+const maxOpened = 10
+
+// Earlier returns a default folder with data, other than the folder of a configuration, or "". It
+// prefers the configuration's own default, and then the one that was written last. Another user's
+// folder for the same configuration counts even if it cannot be read, but isCertain is false then.
+func Earlier(cfg *config.Config) (dir string, isCertain bool) {
+	all := candidates(cfg)
+	for _, c := range all[:min(len(all), maxOpened)] {
+		switch err := findData(storeIn(c.dir)); {
+		case errors.Is(err, disk.ErrNotEmpty):
+			return c.dir, true
+		case errors.Is(err, fs.ErrPermission) && filepath.Base(c.dir) == nameOf(cfg):
+			dir = c.dir
+		}
+	}
+	return dir, false
+}
+
+// findData returns an error that wraps disk.ErrNotEmpty if a store has data.
+func findData(store string) error {
+	r, err := disk.Glance(store)
+	if err != nil {
+		return err
+	}
+	return errors.Join(cluster.FindData(r), r.Close())
+}
+
+// storeIn returns the path of the store in a default folder.
+func storeIn(dir string) string {
+	cfg := config.Default()
+	cfg.PersistByDefault(dir)
+	return cfg.StorePath()
+}
+
+type candidate struct {
+	dir     string
+	written time.Time
+}
+
+// candidates returns the default folders in the order in which Earlier prefers them.
+func candidates(cfg *config.Config) (all []candidate) {
+	var dirs []string
+	if dir := os.Getenv(Variable); dir != "" {
+		dirs = append(dirs, dir)
+	}
+	for _, parent := range parents(cfg) {
+		entries, _ := os.ReadDir(parent) // Most of the parents do not exist.
+		for _, e := range entries {
+			if e.IsDir() {
+				dirs = append(dirs, filepath.Join(parent, e.Name()))
+			}
+		}
+	}
+	inUse, _ := os.Stat(cfg.StorePath()) // SameFile is false for nil.
+	ownName, storeName := nameOf(cfg), filepath.Base(storeIn("."))
+	for _, dir := range dirs {
+		info, err := os.Stat(filepath.Join(dir, storeName))
+		if errors.Is(err, fs.ErrPermission) {
+			info, err = os.Stat(dir)
+		}
+		if err != nil || cfg.Persistence && os.SameFile(info, inUse) {
+			continue
+		}
+		c := candidate{dir: dir, written: info.ModTime()}
+		if filepath.Base(dir) == ownName {
+			c.written = time.Now()
+		}
+		all = append(all, c)
+	}
+	slices.SortFunc(all, func(a, b candidate) int { return b.written.Compare(a.written) })
+	return all
+}
