@@ -5,6 +5,7 @@ package cli_test
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -132,7 +133,9 @@ func switchOn(t *testing.T, o *config.Option, word, value string) {
 	}
 	lines = append(lines, companions(t, o.Name, a)...)
 	path := clitest.File(t, lines...)
-	p := clitest.Run(t, "-c", path)
+	cmd := exec.Command(clitest.Binary, "-c", path)
+	cmd.Dir = openFolder(t) // Some options make the broker store its data there.
+	p := clitest.Launch(t, cmd)
 	if o.State != config.Refused {
 		p.Await("running$|status")
 		p.Terminate()

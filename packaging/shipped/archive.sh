@@ -44,7 +44,7 @@ check_more() {
 	case $file in *386* | *armv*) ;; *) return ;; esac
 	say "run the protocol scripts"
 	stop TERM
-	start
+	start --ephemeral
 	unio test --broker 127.0.0.1:1883 --offers default-limits,no-subscribers-code,broker-aliases \
 		testdata/v3 testdata/v5
 }
