@@ -176,3 +176,34 @@ func TestAContainerThatIsSetUpGoesOnAtItsNextStart(t *testing.T) {
 	expectUser(t, p, ann)
 	p.Terminate()
 }
+
+func TestAUsersDefaultFolderIsInTheHomeIfThatCanBeWritten(t *testing.T) {
+	t.Parallel()
+	testenv.Root(t)
+	uid, gid := nobody(t)
+	home, port := openFolder(t), strconv.Itoa(testenv.FreePort(t))
+	start := func(env ...string) *clitest.Process {
+		cmd := exec.Command(clitest.Binary, "-p", port)
+		cmd.Dir, cmd.Env = home, append(env, "STATE_DIRECTORY=", "HOME="+home)
+		cmd.Env = append(cmd.Env, "RUNTIME_DIRECTORY="+filepath.Join(home, "run"))
+		cmd.SysProcAttr = &syscall.SysProcAttr{
+			Credential: &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)},
+		}
+		p := clitest.Launch(t, cmd)
+		p.Await("running$")
+		p.Terminate()
+		return p
+	}
+	start().Await("the broker runs in memory.*permission denied")
+
+	if err := os.Chown(home, uid, gid); err != nil {
+		t.Fatal(err)
+	}
+	for parent, env := range map[string][]string{
+		home + "/.local/state": nil, home + "/other": {"XDG_STATE_HOME=" + home + "/other"},
+	} {
+		if dir := dataFolder(start(env...)); dir != parent+"/unio/port-"+port {
+			t.Errorf("with %q the data is in %s", env, dir)
+		}
+	}
+}

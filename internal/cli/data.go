@@ -72,8 +72,7 @@ func (p *process) takeOver() error {
 	return err
 }
 
-// describeData logs where the data is, and how much there is. If there is none, it names a default
-// folder that has some, because a start with another file, port or user is easily made by mistake.
+// describeData logs where the data is, and how much there is.
 func (p *process) describeData() {
 	cfg, loaded := p.cfg, p.server.Loaded()
 	switch {
@@ -85,18 +84,32 @@ func (p *process) describeData() {
 	default:
 		p.log.Info("Data is kept in memory only, because persistence is off.")
 	}
-	isForTests := p.flags.isEphemeral || !cfg.Persistence && !datadir.Applies(cfg)
-	if loaded != (unio.Loaded{}) || isForTests || cfg.Cluster.Name != "" {
-		return
+	if loaded == (unio.Loaded{}) {
+		p.nameEarlierData()
 	}
-	dir, isCertain := datadir.Earlier(cfg)
-	if dir == "" {
-		return
+}
+
+// listEarlier notes the folders of earlier starts, unless the broker is meant to start empty. A
+// node of a cluster gets its data from the others.
+func (p *process) listEarlier() {
+	isForTests := p.flags.isEphemeral || !p.cfg.Persistence && !datadir.Applies(p.cfg)
+	if !isForTests && p.cfg.Cluster.Name == "" {
+		p.earlier = datadir.ListEarlier(p.cfg)
 	}
-	has := "has data"
-	if !isCertain {
-		has = "belongs to another user, and may have data"
+}
+
+// nameEarlierData logs a default folder that has data, because a start with another file, port or
+// user is easily made by mistake.
+func (p *process) nameEarlierData() {
+	const begin = "This broker starts empty, but an earlier start "
+	switch dir, isCertain := p.earlier.WithData(); {
+	case dir == "":
+	case !isCertain:
+		p.log.Info(begin + "as another user may have left data in " + dir + ".")
+	case !p.cfg.Persistence:
+		p.log.Info(begin + "has left data in " + dir + ".")
+	default:
+		p.log.Info(begin + "has left data. To go on with that, use the line: " +
+			"persistence_location " + dir)
 	}
-	p.log.Info("This broker starts empty, but the folder of an earlier start " + has + ". To go " +
-		"on with that, use the line: persistence_location " + dir)
 }

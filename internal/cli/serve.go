@@ -33,6 +33,7 @@ type process struct {
 	server  *unio.Server
 	pid     *pidFile
 	reloads *reloads
+	earlier datadir.Earlier
 	// lentFolders has a function for each folder that the start has given to the broker's user,
 	// which takes it back.
 	lentFolders []func() error
@@ -132,6 +133,7 @@ func (p *process) start(ctx context.Context) error {
 	if err := p.takeOver(); err != nil {
 		return report(p.log.Logger, exit.Failure, err)
 	}
+	p.listEarlier()
 	user, err := accountOf(p.cfg)
 	if err == nil {
 		err = p.giveLogs(user)

@@ -13,19 +13,20 @@ import (
 	"github.com/uniomq/unio/store/disk"
 )
 
-// maxOpened is how many stores Earlier looks into, because each one delays the start.
+// maxOpened is how many stores WithData looks into, because each one delays the start.
 const maxOpened = 10
 
-// Earlier returns a default folder with data, other than the folder of a configuration, or "". It
-// prefers the configuration's own default, and then the one that was written last. Another user's
-// folder for the same configuration counts even if it cannot be read, but isCertain is false then.
-func Earlier(cfg *config.Config) (dir string, isCertain bool) {
-	all := candidates(cfg)
-	for _, c := range all[:min(len(all), maxOpened)] {
+// Earlier are default folders that other starts have left.
+type Earlier []candidate
+
+// WithData returns the first of the folders that has data. If there is none, it returns the first
+// one that this user may not read, and false. Otherwise it returns "".
+func (e Earlier) WithData() (dir string, isCertain bool) {
+	for _, c := range e[:min(len(e), maxOpened)] {
 		switch err := findData(storeIn(c.dir)); {
 		case errors.Is(err, disk.ErrNotEmpty):
 			return c.dir, true
-		case errors.Is(err, fs.ErrPermission) && filepath.Base(c.dir) == nameOf(cfg):
+		case errors.Is(err, fs.ErrPermission) && dir == "":
 			dir = c.dir
 		}
 	}
@@ -53,8 +54,10 @@ type candidate struct {
 	written time.Time
 }
 
-// candidates returns the default folders in the order in which Earlier prefers them.
-func candidates(cfg *config.Config) (all []candidate) {
+// ListEarlier returns the default folders, except the one that a configuration uses. Its own default
+// comes first, and then the one that was written last. Call it before the process gives up root,
+// who can list those of other users.
+func ListEarlier(cfg *config.Config) (all Earlier) {
 	var dirs []string
 	if dir := os.Getenv(Variable); dir != "" {
 		dirs = append(dirs, dir)
