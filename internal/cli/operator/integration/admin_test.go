@@ -80,7 +80,7 @@ func TestOperatorsAreManagedFromATerminal(t *testing.T) {
 }
 
 func TestAKeyIsPrintedOnceAndOpensTheBrokerFromElsewhere(t *testing.T) {
-	s := start(t)
+	s := startWithStore(t)
 	secret := strings.TrimSpace(s.ask("admin", "key", "add", "laptop", "--days", "30"))
 	t.Setenv("UNIO_KEY", secret)
 	url := "http://127.0.0.1:" + s.admin

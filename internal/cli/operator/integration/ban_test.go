@@ -13,7 +13,7 @@ import (
 
 func TestABannedClientSeesWhyInItsEvents(t *testing.T) {
 	t.Parallel()
-	s := start(t)
+	s := startWithStore(t)
 	s.connect("bad")
 	shows(t, s.ask("ban", "bad", "--for", "2d", "--why", "too loud"),
 		`^Banned client bad, and disconnected 1\. 'unio ban --lift \w+' lifts the ban\.$`)

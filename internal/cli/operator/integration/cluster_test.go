@@ -15,10 +15,19 @@ import (
 	"github.com/uniomq/unio/store/disk"
 )
 
+func TestInitWritesTheDefaultFolderIntoTheConfiguration(t *testing.T) {
+	t.Parallel()
+	path := clitest.File(t, "allow_anonymous true")
+	if status, _, errs := clitest.Unio("cluster", "init", "-c", path); status != exit.OK {
+		t.Fatalf("status %d\n%s", status, errs)
+	}
+	shows(t, string(testenv.ReadFile(t, path)), `^persistence_location /.*/unio\.conf-\w+$`)
+}
+
 // A configuration that cannot be in a cluster stays as it is, so that it can be mended.
 func TestInitChangesNothingWithoutPersistence(t *testing.T) {
 	t.Parallel()
-	path := clitest.File(t, "allow_anonymous true")
+	path := clitest.File(t, "allow_anonymous true", "persistence false")
 	before := testenv.ReadFile(t, path)
 	for range 2 {
 		status, _, errs := clitest.Unio("cluster", "init", "-c", path)

@@ -37,6 +37,12 @@ func start(t *testing.T, lines ...string) *site {
 	return s
 }
 
+// startWithStore is start for a test that creates bans, users or keys, and expects no warning.
+func startWithStore(t *testing.T, lines ...string) *site {
+	t.Helper()
+	return start(t, append(lines, "persistence true", "persistence_location DIR/")...)
+}
+
 // siteOf returns an operator's view of a node.
 func siteOf(t *testing.T, c *nodetest.Config) *site {
 	return &site{t: t, conf: c.File(), socket: c.AdminSocket, port: strconv.Itoa(c.Port)}

@@ -15,7 +15,7 @@ import (
 func TestATenantFromItsCreationToItsDeletion(t *testing.T) {
 	t.Parallel()
 	port := strconv.Itoa(testenv.FreePort(t))
-	s := start(t, "listener "+port+" 127.0.0.1", "tenant_from user:@")
+	s := startWithStore(t, "listener "+port+" 127.0.0.1", "tenant_from user:@")
 	s.port = port
 	shows(t, s.ask("tenant", "add", "acme", "other"), `^acme: created$`)
 	password := testenv.WriteFile(t, filepath.Join(t.TempDir(), "password"), "secret\n")

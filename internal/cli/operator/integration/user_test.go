@@ -45,8 +45,8 @@ func TestUserPasswdAndRemoveFindThePlaceOfAName(t *testing.T) {
 	file := testenv.WriteFile(t, dir+"/passwords", "filed:"+servertest.SecretHash+"\n")
 	security := testenv.WriteFile(t, dir+"/security.json",
 		`{"defaultACLAccess": {"subscribe": true}, "clients": [{"username": "dynamic"}]}`)
-	s := start(t, "auth_ban_delay 0", "password_file "+file, "plugin mosquitto_dynamic_security.so",
-		"plugin_opt_config_file "+security)
+	s := startWithStore(t, "auth_ban_delay 0", "password_file "+file,
+		"plugin mosquitto_dynamic_security.so", "plugin_opt_config_file "+security)
 	s.ask("user", "add", "kitchen", "--topic", "#", "--json")
 	for name, place := range map[string]string{
 		"kitchen": "the console", "filed": file, "dynamic": "dynamic security",
