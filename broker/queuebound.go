@@ -78,10 +78,12 @@ type longQueue struct {
 	// floor. Otherwise it is nil.
 	backstop atomic.Pointer[store.Limit]
 
-	// Only the trimmer uses these. kept is the weight that the queue keeps even without room, and
-	// trimmedTo is the ordinal of the last delivery that it has lost.
-	kept      int64
+	// kept is the weight that the queue keeps even without room. Only the trimmer changes it.
+	kept atomic.Int64
+	// Only the trimmer uses these. trimmedTo is the ordinal of the last delivery that it has passed.
+	// spared counts those that it has kept because they may have left before a crash.
 	trimmedTo uint64
+	spared    int
 }
 
 // withLongQueue returns s.long, and makes it if there is none.
@@ -132,6 +134,10 @@ func (e *environment) storeRoom(o *Options) queueroom.Room {
 	return queueroom.Room{Medium: queueroom.Memory, Free: e.freeMemory(o)}
 }
 
+// churnShare is the part of a long queue that does not count as free for the other queues. A disk
+// gives back the room of displaced messages only later, and many queues would leave none for that.
+const churnShare = 4
+
 // roomOf returns the room of a session's queue, which has w. That of a tenant's session is also
 // what the tenant's quota has left, so that the tenant's publishers are not refused for it.
 func (e *environment) roomOf(
@@ -142,6 +148,13 @@ func (e *environment) roomOf(
 	}
 	room := e.storeRoom(o)
 	room.Floor = floor
+	if room.Medium == queueroom.Disk {
+		others := e.longQueues.Load()
+		if long := sub.long.Load(); long != nil {
+			others -= long.kept.Load()
+		}
+		room.Free -= others / churnShare
+	}
 	if q := o.quotaOf(sub); q != nil && w.Bytes > 0 {
 		// A quota counts only the sizes of messages, and tells only whether so many bytes fit.
 		const unit = 1 << 10

@@ -286,6 +286,9 @@ func (st *sessionTable) endSession(sub *subscriber) {
 	sub.setLimits(nil)
 	sub.useMeter(nil)
 	st.ledger.Forget(sub)
+	if sub.long.Load() != nil {
+		st.afterCommit.trim(sub) // The trimmer no longer counts the queue.
+	}
 	if away := sub.away.Load(); away != nil {
 		w := away.will
 		away.will = nil

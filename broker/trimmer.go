@@ -108,6 +108,10 @@ func (c *cut) isDue(w store.Waiting) bool {
 // check looks at the queue of a session, trims it if it must, and decides when to look again.
 func (t *trimmer) check(sub *subscriber, committed *sync.WaitGroup) {
 	arrived := max(-int(sub.unchecked.Swap(0)), 0)
+	if t.sessions.Find(sub.key) != sub { // The session has ended, or moved.
+		t.forget(sub)
+		return
+	}
 	o, w := t.options.Load(), sub.waitingIn(t.store)
 	bound, c := sub.queueBound(o), cut{sub: sub}
 	if o.DropOldest && sub.mailbox.Load() == nil {
@@ -117,11 +121,8 @@ func (t *trimmer) check(sub *subscriber, committed *sync.WaitGroup) {
 	if (unchecked == 0 || c.isDue(w)) && t.sessions.router.isClosedMailbox(sub) {
 		return // Its bound is not known until it is opened.
 	}
-	long := sub.long.Load()
 	if unchecked > 0 {
-		if long != nil {
-			long.backstop.Store(nil)
-		}
+		t.forget(sub)
 		if c.limit == (store.Limit{}) {
 			sub.unchecked.Add(unchecked)
 		}
@@ -134,9 +135,9 @@ func (t *trimmer) check(sub *subscriber, committed *sync.WaitGroup) {
 	weight := room.Medium.Weight(w)
 	if long.backstop.Load() == nil {
 		// No queue shrinks for lack of room, so it keeps what it had before these messages.
-		long.kept = weight - int64(min(arrived, w.Messages))*(weight/int64(w.Messages))
+		t.keep(long, weight-int64(min(arrived, w.Messages))*(weight/int64(w.Messages)))
 	}
-	c.weight = max(room.Ceiling(w), long.kept)
+	c.weight = max(room.Ceiling(w), long.kept.Load())
 	if !o.DropNewest {
 		c.room = room
 	}
@@ -144,14 +145,27 @@ func (t *trimmer) check(sub *subscriber, committed *sync.WaitGroup) {
 	isStuck := room.Overflows(left, c.weight)
 	switch {
 	case isStuck && o.DropNewest:
-		long.kept = room.Medium.Weight(left)
+		t.keep(long, room.Medium.Weight(left))
 		long.backstop.Store(&store.Limit{Messages: left.Messages})
 	case isStuck: // The next round tries again, and the backstop must not follow the queue.
-		long.kept = c.weight
+		t.keep(long, c.weight)
 		long.backstop.CompareAndSwap(nil, new(room.Backstop(left)))
 	default:
-		long.kept = room.Medium.Weight(left)
+		t.keep(long, room.Medium.Weight(left))
 		long.backstop.Store(new(room.Backstop(left)))
+	}
+}
+
+// keep sets the weight that a queue keeps even without room.
+func (t *trimmer) keep(long *longQueue, weight int64) {
+	t.longQueues.Add(weight - long.kept.Swap(weight))
+}
+
+// forget notes that the queue of a session is not above its floor.
+func (t *trimmer) forget(sub *subscriber) {
+	if long := sub.long.Load(); long != nil {
+		long.backstop.Store(nil)
+		t.keep(long, 0)
 	}
 }
 
@@ -259,7 +273,16 @@ func (t *trimmer) dropUnsent(
 		case box != nil && box.consumer != nil && !box.consumer.skip(d.Ordinal):
 			continue
 		}
-		bt.stage().Settle(sub.Ref(), d.Ordinal)
+		// Up to a window may be in flight without a record of it. The client would keep the packet
+		// id of such a message, and take the next one with that id for a duplicate.
+		long := sub.withLongQueue()
+		isInFlight := c == nil && mayHoldPacketID(&d) && long.spared < bt.o.MaxInflight &&
+			(box == nil || box.consumer == nil)
+		if isInFlight {
+			bt.stage().SetSent(sub.Ref(), d.Ordinal)
+		} else {
+			bt.stage().Settle(sub.Ref(), d.Ordinal)
+		}
 		if bt.commit.then == nil {
 			committed.Add(1)
 			bt.commit.then = func(error) { committed.Done() }
@@ -270,9 +293,13 @@ func (t *trimmer) dropUnsent(
 		if box != nil {
 			box.left(d.Ordinal)
 		}
-		sub.withLongQueue().trimmedTo = d.Ordinal
-		sub.overflowed(t.options.Load())
+		long.trimmedTo = d.Ordinal
 		t.ledger.Dequeued(sub, d.Message)
+		if isInFlight {
+			long.spared++
+			continue
+		}
+		sub.overflowed(bt.o)
 		t.drop(sub, DropQueueFull, d.Message.Topic, d.Message.ClientID)
 	}
 	return true

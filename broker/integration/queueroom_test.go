@@ -305,8 +305,8 @@ func TestWrittenLimitsDropTheNewestMessage(t *testing.T) {
 	}
 }
 
-// storeAbsence stores a session q whose client has left some time ago.
-func storeAbsence(t *testing.T, dir string, expiry uint32, ago time.Duration) {
+// storeSession stores a session q that is subscribed, with the commands that stage adds.
+func storeSession(t *testing.T, dir string, expiry uint32, stage func(*store.Tx, store.Ref)) {
 	t.Helper()
 	s := openVolume(t, dir, 0)
 	if err := s.Start(func([]any) {}, store.Recovery{}); err != nil {
@@ -321,7 +321,7 @@ func storeAbsence(t *testing.T, dir string, expiry uint32, ago time.Duration) {
 			}
 			tx := &store.Tx{Wait: true, Done: func(err error) { done <- err }}
 			tx.Subscribe(at.Ref, filters[0])
-			tx.Detach(at.Ref, time.Now().Add(-ago), expiry, time.Time{})
+			stage(tx, at.Ref)
 			s.Commit(tx)
 		})
 	if err := errors.Join(<-done, s.Close()); err != nil {
@@ -344,7 +344,9 @@ func TestASessionWithoutAnExpiryStopsGrowingAfterThirtyDays(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
-			storeAbsence(t, dir, c.expiry, c.ago)
+			storeSession(t, dir, c.expiry, func(tx *store.Tx, ref store.Ref) {
+				tx.Detach(ref, time.Now().Add(-c.ago), c.expiry, time.Time{})
+			})
 			s := startSite(t, broker.Options{Store: openVolume(t, dir, 1<<30)})
 			s.publish(2 * floor)
 			if s.queued("q") != c.length || s.dropped() != s.sent-c.length {
@@ -358,5 +360,28 @@ func TestASessionWithoutAnExpiryStopsGrowingAfterThirtyDays(t *testing.T) {
 				t.Errorf("%d messages are dropped after a return", s.dropped()-dropped)
 			}
 		})
+	}
+}
+
+func TestMessagesAtQoS2ThatMayHaveLeftBeforeACrashAreNotDisplaced(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	// Without a Detach, the client was connected when the broker ended.
+	storeSession(t, dir, store.ExpiryNever, func(tx *store.Tx, ref store.Ref) {
+		for n := range floor {
+			m := &store.Message{Topic: "t", Payload: fmt.Appendf(nil, "%06d", n), QoS: 2}
+			tx.Enqueue(ref, store.Delivery{Message: m, QoS: 2}, store.Limit{})
+		}
+	})
+	s := startSite(t, broker.Options{Store: openVolume(t, dir, 0)})
+	for _, n := range []int{1, 5 * window} {
+		s.publish(n)
+		testenv.Until(t, "the queue is trimmed", func() bool { return s.queued("q") == floor })
+	}
+	c := servertest.MustConnect(t, s.address, mqtt.Connect{Version: mqtt.V311, ClientID: "q"})
+	for want := range window {
+		if p := servertest.Expect[*mqtt.Publish](c); int(p.PacketID) != want+1 || !p.Dup {
+			t.Fatalf("message %d has the packet id %d, and DUP is %t", want, p.PacketID, p.Dup)
+		}
 	}
 }

@@ -200,7 +200,7 @@ func Open(dir string, o Options) (*Store, error) {
 	if o.Reserve == 0 {
 		o.Reserve = v.reserve()
 	}
-	if least := v.memTableSize(); v.size > 0 && o.Reserve < least {
+	if least := max(v.part(16, 16<<20), v.memTableSize()); v.size > 0 && o.Reserve < least {
 		o.Log.Warn(fmt.Sprintf("store: %s: persistence_reserve is so small that a full disk may "+
 			"not get back the room of deleted data; set it to %d or more", dir, least))
 	}
@@ -283,6 +283,7 @@ func Open(dir string, o Options) (*Store, error) {
 // connectParts gives each part the open database, and what it needs of the others.
 func (s *Store) connectParts() {
 	s.backups.db = s.db
+	s.space.borrowed = func() uint64 { return borrowedByCompactions(s.db) }
 	s.proposer = proposer{
 		replicator: s.o.Replicator, memory: resources.Memory(s.o.MemoryLimit),
 		resolve: s.machine.resolve, scratch: &s.machine.scratch[1],

@@ -34,6 +34,22 @@ func TestAFullVolumeNeedsAQuarterMoreThanTheReserve(t *testing.T) {
 	}
 }
 
+func TestACompactionMayBorrowHalfOfTheReserve(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		free, borrowed uint64
+		full           bool
+	}{{70, 30, false}, {70, 29, true}, {50, 80, false}, {49, 80, true}} {
+		m := spaceMonitor{
+			fs: &volumeFS{free: c.free}, reserve: 100, log: slog.New(slog.DiscardHandler),
+			borrowed: func() uint64 { return c.borrowed },
+		}
+		if m.check(); m.full.Load() != c.full {
+			t.Errorf("%+v: full is %t", c, m.full.Load())
+		}
+	}
+}
+
 func TestOnlyAStepThatIsUnderWayCanBeOverdue(t *testing.T) {
 	t.Parallel()
 	var w watchdog

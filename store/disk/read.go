@@ -113,7 +113,11 @@ func (s *Store) Peek(
 	}
 	defer s.inUse.RUnlock()
 	sent, _, err := ends(s.db, ref)
-	for w := (&window{ref: ref}); err == nil && len(dst) < cap(dst); {
+	w := &window{ref: ref}
+	if err == nil {
+		w.uncertain, err = readUncertain(s.db, ref)
+	}
+	for err == nil && len(dst) < cap(dst) {
 		var entries []entry
 		entries, after, err = readEntries(s.db, ref, after, math.MaxUint64, cap(dst)-len(dst))
 		for i := range entries {
@@ -129,6 +133,20 @@ func (s *Store) Peek(
 	}
 	s.fail(err)
 	return dst, err
+}
+
+// readUncertain returns session.uncertain from the record of a session, or 0 if there is none.
+func readUncertain(db pebble.Reader, ref store.Ref) (uint64, error) {
+	key := refKey(nil, kindSession, ref)
+	v, err := get(db, key)
+	if err != nil || v == nil {
+		return 0, err
+	}
+	sess, err := decodeSession(ref, v)
+	if err != nil {
+		return 0, damaged(key, err)
+	}
+	return sess.uncertain, nil
 }
 
 // readAll is a reader. It does its tasks until the store is closed.

@@ -104,6 +104,9 @@ func (m *machine) lookup(ref store.Ref, ordinal uint64, e *entry) (found bool, e
 	if *e, err = decodeEntry(ref, ordinal, v, false); err != nil {
 		return false, damaged(key, err)
 	}
+	if e.qos < 2 { // Only PUBREC releases a delivery.
+		return true, nil
+	}
 	v, err = get(m.db, entryKey(nil, kindReleased, ref, ordinal))
 	if v != nil {
 		e.state = store.Released

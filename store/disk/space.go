@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
@@ -29,8 +30,9 @@ func measure(fs vfs.FS, dir string) volume {
 // because Pebble may write all tables again before it deletes the old ones.
 func (v volume) reserve() uint64 { return v.part(2, 64<<20) }
 
-// memTableSize returns the size of a memory table. Up to four logs of this size exist at a time.
-func (v volume) memTableSize() uint64 { return max(v.part(16, 16<<20), 256<<10) }
+// memTableSize returns the size of a memory table. Up to four logs of this size exist at a time,
+// and about as many tables wait for a compaction. All of these must leave room for queues.
+func (v volume) memTableSize() uint64 { return max(v.part(64, 16<<20), 256<<10) }
 
 // baseLevelSize returns how large the level may grow that a compaction of the newest tables
 // rewrites as a whole. Its result must fit into the reserve.
@@ -93,6 +95,9 @@ type spaceMonitor struct {
 	dir     string
 	reserve uint64 // So many bytes must stay free.
 	log     *slog.Logger
+	// borrowed returns the bytes that a compaction has taken, and that its end gives back. It may
+	// be nil.
+	borrowed func() uint64
 
 	full atomic.Bool
 	free atomic.Uint64 // The volume had so many bytes free at the last check.
@@ -109,7 +114,7 @@ func (m *spaceMonitor) check() {
 	m.free.Store(v.free)
 	full := m.full.Load()
 	switch {
-	case !full && v.free < m.reserve:
+	case !full && v.free < m.reserve && m.lastingFree(v) < m.reserve:
 		m.full.Store(true)
 		m.log.Error(fmt.Sprintf("store: %s: the disk is full: %v. New sessions, and messages that "+
 			"must be stored, are refused until %s are free.",
@@ -119,6 +124,23 @@ func (m *spaceMonitor) check() {
 		m.log.Warn(fmt.Sprintf("store: %s: the disk has space again: %s are free.",
 			m.dir, megabytes(v.free)))
 	}
+}
+
+// lastingFree returns what a volume has free when the running compaction has ended. The reserve is
+// there for compactions, so one does not make the store full, unless it takes most of the reserve.
+func (m *spaceMonitor) lastingFree(v volume) uint64 {
+	if m.borrowed == nil {
+		return v.free
+	}
+	borrowed := min(m.borrowed(), m.reserve/2)
+	// The compaction may have ended since the volume was measured.
+	return max(v.free+borrowed, measure(m.fs, m.dir).free)
+}
+
+// borrowedByCompactions is spaceMonitor.borrowed for a database.
+func borrowedByCompactions(db *pebble.DB) uint64 {
+	m := db.Metrics()
+	return uint64(max(m.Compact.InProgressBytes, 0)) + m.Table.ObsoleteSize + m.Table.ZombieSize
 }
 
 // Space returns the free bytes of the volume at the last look, and those below which the store is
