@@ -1,11 +1,16 @@
 package unio_test
 
 import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/internal/testkit/uniotest"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -34,5 +39,36 @@ func TestAQueueGoesOnBehindMessagesThatGetNoAcknowledgement(t *testing.T) {
 	stored.Properties.SetMaximumPacketSize(1000)
 	if m := servertest.MustConnect(t, address, stored).Message(); string(m.Payload) != "small" {
 		t.Errorf("got %v", m)
+	}
+}
+
+func TestWithTheDefaultsAllWillsOfAStopArriveAlsoThroughAFlow(t *testing.T) {
+	t.Parallel()
+	const devices = 1200
+	flows := testenv.WriteFile(t, filepath.Join(t.TempDir(), "flows"),
+		`flow.f = {sql = "SELECT * FROM 'state/in'", action = [{topic = "state/out", qos = 1}]}`)
+	c := nodetest.OnSocket(t, "allow_anonymous true", "flow_file "+flows)
+	c.DataDir = c.Dir
+	node := uniotest.Start(t, c.Parse(t), nil)
+	watcher := mqtt.Connect{Version: mqtt.V311, ClientID: "watcher"}
+	servertest.MustConnect(t, node.Addrs()[0], watcher).Subscribe("state/+", 1)
+	for n := range devices {
+		servertest.MustConnect(t, node.Addrs()[0], mqtt.Connect{
+			Version: mqtt.V311, ClientID: strconv.Itoa(n), CleanStart: true,
+			Will: &mqtt.Will{Topic: "state/in", Payload: fmt.Appendf(nil, `{"n":%d}`, n), QoS: 1},
+		})
+	}
+	// No client reads the answer, so the stop does not wait for that.
+	ended, end := context.WithCancel(t.Context())
+	end()
+	if err := node.Shutdown(ended); err != nil {
+		t.Fatal(err)
+	}
+
+	back := servertest.MustConnect(t, uniotest.Start(t, c.Parse(t), nil).Addrs()[0], watcher)
+	for got := map[string]bool{}; len(got) < 2*devices; {
+		m := back.Message()
+		back.Acknowledge(m)
+		got[string(m.Topic)+string(m.Payload)] = true
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 	"github.com/uniomq/unio/internal/testkit/nodetest"
 )
 
@@ -20,10 +21,18 @@ func TestLimitsTurnNoLimitIntoWhatTheEngineCallsIt(t *testing.T) {
 		MaxPacketSize: 2_000_000, MaxInflight: broker.None, MaxQueuedMessages: broker.None,
 		MaxUnaccepted: 10000, ConnectTimeout: 10 * time.Second, CheckRetainSource: true,
 		MaxSubscriptions: broker.None, MaxSharedSubscriptions: broker.None,
-		ReceiveMaximum: 65535,
+		ReceiveMaximum: 65535, QueueMemory: resources.Memory(0).Queues(),
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
+	}
+}
+
+func TestQueuesAreBoundedByRoomWithoutALine(t *testing.T) {
+	t.Parallel()
+	got := limits(nodetest.OnSocket(t, "memory_limit 80000000").Parse(t))
+	if got.MaxQueuedMessages != 0 || got.QueueMemory != 10_000_000 || got.DropNewest {
+		t.Errorf("got %+v", got)
 	}
 }
 

@@ -280,3 +280,27 @@ func TestResponseTopicsStayInTheirTenant(t *testing.T) {
 		s.equal("for the tenant", string(device.Message().Properties.ResponseTopic), "reply")
 	}
 }
+
+func TestAnAbandonedSessionLeavesHalfOfAQuotaToItsTenant(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	s.limit("a", "limit per=tenant stored=300k")
+	s.connect("a", "gone").Subscribe("t", 1)
+	s.leaveSession("gone")
+	publisher, payload := s.connectClean("a", "publisher"), strings.Repeat("x", 100-len("$tenant/a/t"))
+	session, _ := s.Broker().Session("gone", "$tenant/a/")
+	queued := func() int {
+		q, err := session.Queue()
+		s.check(err)
+		return q.Messages
+	}
+	for range 8 { // These are more than the quota holds.
+		for range 500 {
+			s.equal("PUBACK", publisher.Publish("t", payload, 1), mqtt.Success)
+		}
+		testenv.Until(t, "the queue has at most half", func() bool { return queued() <= 1550 })
+	}
+	if queued() < 1400 {
+		t.Errorf("the queue has only %d messages", queued())
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/lib/host"
+	"github.com/uniomq/unio/internal/lib/terminal"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
@@ -59,6 +60,36 @@ func TestAClientThatAcknowledgesInBatchesIsToldOfItsWindow(t *testing.T) {
 	collector.Message()
 	collector.Message()
 	d.awaitProblem("slow", "warning", "raise max_inflight_messages")
+}
+
+func TestAQueueIsNamedHalfwayToLosingMessages(t *testing.T) {
+	t.Parallel()
+	// The room is an eighth of the memory, and one queue gets half of that: 2,000 such messages.
+	const size = 32_000
+	d := start(t, func(c *config.Config) { c.MemoryLimit = 2000 * 16 * (256 + 1 + size) })
+	away := servertest.MustConnect(t, d.Addrs()[0],
+		mqtt.Connect{Version: mqtt.V311, ClientID: "my logger"})
+	away.Subscribe("t", 1)
+	away.Send(&mqtt.Disconnect{})
+	sensor, payload := d.connect("sensor"), strings.Repeat("x", size)
+	publish := func(n int) {
+		for range n {
+			sensor.Publish("t", payload, 1)
+		}
+	}
+	publish(900)
+	if found := d.problems("slow"); len(found) > 0 {
+		t.Errorf("before halfway, the problems are %+v", found)
+	}
+	publish(400)
+	d.awaitProblem("slow", "warning", "1300 messages are queued, and there is room for about 2000. "+
+		"The queue grows by")
+	d.awaitProblem("slow", "warning", "unio kick --remove "+terminal.Quote("my logger"))
+	if found := d.problems("slow"); !found[0].Important {
+		t.Errorf("Notify me would not send %+v", found[0])
+	}
+	publish(800)
+	d.awaitProblem("slow", "warning", "loses a message for each new one")
 }
 
 func TestEqualIDsBelowSeveralMountPointsDoNotFlapTogether(t *testing.T) {
