@@ -3005,6 +3005,8 @@ export interface components {
             node?: string;
             /** @description it is gone, and not expected back */
             one_time?: boolean;
+            /** @description queue_limit is an estimate from the room that is free, and the size of the queued messages */
+            queue_by_room?: boolean;
             /**
              * Format: int64
              * @description how many messages its queue holds; absent without a limit

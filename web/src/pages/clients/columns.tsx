@@ -238,7 +238,7 @@ export function clientColumns(layout: Layout): readonly Column<Client>[] {
       number: true,
       cell: (c) => (
         <span className="with-bar">
-          <Bar part={c.queued / full} warn={c.queued > 0.8 * full} />
+          <Bar part={c.queued / full} warn={queueLimit > 0 && c.queued > 0.8 * full} />
           <Count of={c.queued} text={short(c.queued)} />
         </span>
       ),

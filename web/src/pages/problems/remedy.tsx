@@ -13,7 +13,7 @@ const pages: Record<Subject['kind'], string> = {
   flow: 'flows.md#retries-and-dead-letters',
   certificate: 'listeners.md#certificate-reload',
   settings: 'unio.conf.md',
-  slow: 'unio.conf.md#max_queued_messages',
+  slow: 'concepts.md#sessions-and-queues',
   flapping: 'guides/clients.md',
   denied: 'reasons.md#denied',
   dropped: 'reasons.md#dropped',
@@ -50,6 +50,21 @@ export function QueueRemedy({ of: c }: { of: Schemas['ClientDetail'] }) {
   if (c.internal || (!manyMessages && !manyBytes)) {
     return null
   }
+  const advice =
+    c.state === 'connected'
+      ? 'The client reads more slowly than messages arrive: give it fewer topics, or spread them over several clients with a shared subscription.'
+      : 'The client is offline: reconnect it, or delete its session if it is gone for good.'
+  if (c.queue_by_room && !manyBytes) {
+    return (
+      <p className="panel-body remedy">
+        <b className="warn">
+          This queue has room for about {exact(c.queue_limit ?? 0)} messages, and loses one for each message beyond
+          that.
+        </b>{' '}
+        {advice} <ManualLink page={pages.slow}>How far a queue grows</ManualLink>
+      </p>
+    )
+  }
   return (
     <p className="panel-body remedy">
       <b className="warn">
@@ -57,11 +72,8 @@ export function QueueRemedy({ of: c }: { of: Schemas['ClientDetail'] }) {
         {manyMessages ? `${exact(c.queue_limit ?? 0)} messages` : `${exact(c.queue_limit_bytes ?? 0)} bytes`}, and drops
         messages beyond that.
       </b>{' '}
-      {c.state === 'connected'
-        ? 'The client reads more slowly than messages arrive: give it fewer topics, or spread them over several clients with a shared subscription.'
-        : 'The client is offline: reconnect it, or delete its session if it is gone for good.'}{' '}
-      To keep more messages, raise {option(manyMessages ? 'max_queued_messages' : 'max_queued_bytes')}. To keep the
-      newest ones, set {option('queue_full')} to <code>oldest</code>.
+      {advice} To keep more messages, raise {option(manyMessages ? 'max_queued_messages' : 'max_queued_bytes')}. To keep
+      the newest ones, set {option('queue_full')} to <code>oldest</code>.
     </p>
   )
 }
