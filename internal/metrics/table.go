@@ -296,8 +296,8 @@ func queueMetrics() []Metric {
 		},
 		{
 			Name: "unio_queues_nearly_full", Kind: Gauge,
-			Help: "Clients whose queue is at 80 % or more of max_queued_messages or " +
-				"max_queued_bytes.",
+			Help: "Clients whose queue is at 80 % or more of its room, or of " +
+				"max_queued_messages or max_queued_bytes.",
 			list: sum(func(w *waiting) int64 { return w.nearlyFull }),
 		},
 		{
