@@ -10,6 +10,7 @@ import (
 	"github.com/uniomq/unio/broker/internal/delay"
 	"github.com/uniomq/unio/internal/lib/limits/queueroom"
 	"github.com/uniomq/unio/internal/lib/limits/resources"
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -190,7 +191,7 @@ func (o *Options) setDefaults() {
 	}
 	o.queueFloor = store.Limit{}
 	if o.MaxQueuedMessages == 0 {
-		o.queueFloor.Messages = queueroom.SessionFloor
+		o.queueFloor.Messages = sizes.QueueFloor(queueroom.SessionFloor)
 	}
 	o.Limits.setDefaults()
 }

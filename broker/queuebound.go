@@ -8,6 +8,7 @@ import (
 
 	"github.com/uniomq/unio/broker/internal/headroom"
 	"github.com/uniomq/unio/internal/lib/limits/queueroom"
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/memory"
 )
@@ -53,6 +54,7 @@ func (s *subscriber) queueBound(o *Options) queueBound {
 // and None becomes 0, which is no limit for the store.
 func (m *mailbox) bound(o *Options) queueBound {
 	b := queueBound{o.queueLimit(), m.o.Floor}
+	b.floor.Messages = sizes.QueueFloor(b.floor.Messages)
 	if n := m.o.MaxMessages; n != 0 {
 		b.limit.Messages = max(n, 0)
 	} else if !b.isByRoom() {
@@ -110,7 +112,7 @@ type volumeStore interface {
 
 // freeMemory returns how many more bytes the queues in memory may take.
 func (e *environment) freeMemory(o *Options) int64 {
-	free := o.QueueMemory - e.unstoredQueues.Weight()
+	free := sizes.QueueMemory(o.QueueMemory) - e.unstoredQueues.Weight()
 	if s, ok := e.store.(*memory.Store); ok {
 		free -= s.LongQueues()
 	}

@@ -65,6 +65,7 @@ func PlayIfChild(t *testing.T, newServer world.NewServer) {
 	}
 	options := world.Options{NewServer: newServer, Dir: repeatablePath(t, folder), Log: log}
 	sizes.Shrink(p.Setup.SmallSizes)
+	sizes.ScaleQueues(p.Setup.Floor, p.Setup.QueueMemory)
 	cryptotest.SetGlobalRandom(t, p.Seed)
 	synctest.Test(t, func(t *testing.T) {
 		process.Begin(p.Seed)

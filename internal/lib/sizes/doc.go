@@ -2,6 +2,6 @@
 // reaches their ends. Without the build tag simulation, each function returns one of its
 // arguments, and the compiler replaces the call with that.
 //
-// It is only for sizes that change how work is divided. A limit that the manual promises, or beyond
-// which messages are dropped, stays a constant.
+// Choose is only for sizes that change how work is divided. The checks must know a limit beyond
+// which messages are dropped, so the plan itself sets the floor of queues and their memory.
 package sizes

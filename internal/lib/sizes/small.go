@@ -3,6 +3,7 @@
 package sizes
 
 import (
+	"cmp"
 	"math"
 	"math/rand/v2"
 )
@@ -53,3 +54,16 @@ func draw(name string) (number uint64, isUnusual bool) {
 	source.Seed(seed, hash)
 	return source.Uint64(), source.Uint64()%4 != 0
 }
+
+// queueFloor and queueMemory are 0 for the usual values.
+var queueFloor, queueMemory int
+
+// ScaleQueues sets what QueueFloor and QueueMemory return. It must be called before the first
+// server is made.
+func ScaleQueues(floor, memory int) { queueFloor, queueMemory = floor, memory }
+
+// QueueFloor returns the simulation's floor if that is below usual.
+func QueueFloor(usual int) int { return min(usual, cmp.Or(queueFloor, usual)) }
+
+// QueueMemory returns the simulation's room for queues in memory, if it has set one.
+func QueueMemory(usual int64) int64 { return cmp.Or(int64(queueMemory), usual) }

@@ -1,26 +1,32 @@
 package check
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/uniomq/unio/internal/simulator/history"
 )
 
-// defaultMaxQueued is the default of max_queued_messages.
-const defaultMaxQueued = 1000
+// mayOverflow reports whether the queue of a session may have been at its limit when it was to take
+// a publication. counts selects the messages that take room. Without max_queued_messages, only a
+// message at QoS 0 meets a limit, which is the floor.
+func (a *audience) mayOverflow(
+	sub *subscription, p *publication, counts func(*publication) bool,
+) bool {
+	hasLimit := a.setup.MaxQueued > 0 || sub.qosOf(p) == 0
+	return hasLimit &&
+		a.longestQueue(sub.session, p, a.setup.DropOldest, counts) >= a.sessionFloor()
+}
 
-func (a *audience) maxQueued() int { return cmp.Or(a.setup.MaxQueued, defaultMaxQueued) }
-
-// mayOverflow reports whether the queue of a session may have been full when it was to take a
-// publication. counts selects the messages that take room.
-func (a *audience) mayOverflow(s *session, p *publication, counts func(*publication) bool) bool {
-	return a.longestQueue(s, p, counts) >= a.maxQueued()
+// mayDrop reports whether the queue of a session may have dropped a publication for any reason.
+func (a *audience) mayDrop(sub *subscription, p *publication) bool {
+	return a.mayOverflow(sub, p, anyPublication) || a.mayBeDisplaced(sub.session, p)
 }
 
 // longestQueue returns how many messages a session may have had while a publication was routed.
-// With queue_full oldest, a later time counts too.
-func (a *audience) longestQueue(s *session, p *publication, counts func(*publication) bool) int {
+// If the queue drops its oldest message, a later time counts too.
+func (a *audience) longestQueue(
+	s *session, p *publication, dropsOldest bool, counts func(*publication) bool,
+) int {
 	var stays []stay
 	for _, candidate := range a.staysOf(s) {
 		if other := candidate.publication; other == nil || other != p && counts(other) {
@@ -37,12 +43,15 @@ func (a *audience) longestQueue(s *session, p *publication, counts func(*publica
 	}
 	longest := lengthIn(p.earliest, p.latest)
 	for _, later := range stays {
-		if a.setup.DropOldest && longest < a.maxQueued() && later.From >= p.earliest {
+		if dropsOldest && longest < a.sessionFloor() && later.From >= p.earliest {
 			longest = max(longest, lengthIn(later.From, later.To))
 		}
 	}
 	return longest
 }
+
+// dropsOldest reports whether a queue may drop a message after it has taken it.
+func (tl *timeline) dropsOldest() bool { return tl.setup.DropOldest || tl.setup.MaxQueued == 0 }
 
 // stay is the time for which a message may have been in the queue of a session.
 type stay struct {
@@ -77,9 +86,17 @@ func (a *audience) staysOf(s *session) []stay {
 
 func anyPublication(*publication) bool { return true }
 
-// bridgeMayOverflow reports whether the bridge's queue for a crossing may have been full.
+// bridgeMayDrop is mayDrop for the bridge's queue for a crossing.
+func (a *audience) bridgeMayDrop(crossed *publication) bool {
+	return a.bridgeMayOverflow(crossed) || a.bridgeMayDisplace(crossed)
+}
+
+// bridgeMayOverflow is mayOverflow for the bridge's queue for a crossing.
 func (a *audience) bridgeMayOverflow(crossed *publication) bool {
-	room, until := a.maxQueued(), a.queuedUntil(crossed)
+	if a.setup.MaxQueued == 0 && crossed.qos > 0 {
+		return false
+	}
+	room, until := a.bridgeFloor(crossed), a.queuedUntil(crossed)
 	retainedTopics := make(map[place]bool)
 	for _, other := range a.publications {
 		if other.route != byBridge || other.site != crossed.site || other.earliest > until {
@@ -101,7 +118,7 @@ func (a *audience) bridgeMayOverflow(crossed *publication) bool {
 
 // queuedUntil returns by when the queue of the bridge must have dropped a crossing, if it has.
 func (a *audience) queuedUntil(crossed *publication) time.Duration {
-	if a.setup.DropOldest {
+	if a.dropsOldest() {
 		return a.crossedBy(crossed)
 	}
 	return crossed.parent.latest
@@ -152,7 +169,8 @@ func (tl *timeline) afterCalm(from, length time.Duration) time.Duration {
 // publication. It spends no counter.
 func (a *audience) mayBeDroppedOnTheWay(p *publication) bool {
 	for ; p != nil; p = p.parent {
-		if p.route == byBridge && a.bridgeMayOverflow(p) ||
+		if p.route == byBridge && a.bridgeMayDrop(p) ||
+			p.route == byFlow && a.flowMayDrop(p.flow, p.parent) ||
 			p.route == byDelay && a.smallQueueFor(p) != nil {
 			return true
 		}

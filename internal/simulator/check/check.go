@@ -113,6 +113,7 @@ var checks = []func(*model){
 	(*model).checkComplaints,
 	(*model).checkLogins,
 	(*model).checkAsks,
+	(*model).countBacklogs,
 }
 
 // Judge runs all checks.

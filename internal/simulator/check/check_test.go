@@ -172,7 +172,7 @@ func TestAFailureTellsItsStory(t *testing.T) {
   16.0000 p publishes p.8 on a/1 at QoS 2 (retained)
   16.0010 p gets the answer to p.8: success (0x00)
   24.0010 => s has never got the message p.8 on a/1
-  24.0010    The queue of s had at most 0 of 1000 messages.`
+  24.0010    The queue of s had no limit, and enough room.`
 	if got := strings.Join(failure.Story, "\n"); got != want {
 		t.Errorf("the story is\n%s", got)
 	}

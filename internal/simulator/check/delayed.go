@@ -46,7 +46,7 @@ func (tl *timeline) crashesWhenDue(site int, message *history.Message) (n int) {
 	}
 	due := message.Sent + message.Delay
 	syncedBy := due + 100*time.Millisecond + 40*time.Duration(tl.setup.Preemption)
-	mayWait := tl.setup.MaxQueued > 0 && message.Topic != plan.DueTopic
+	mayWait := tl.setup.HasTinyQueues() && message.Topic != plan.DueTopic
 	isPunctual := message.Sends == 1 && !mayWait &&
 		message.Connection.Client.Space != plan.NoisyTenant &&
 		isUndisturbed(message.Sent, message.Sent+moment) && isUndisturbed(due, syncedBy)

@@ -28,14 +28,27 @@ var drops = []predicate{
 	// bridges.md: the queue of a bridge, or its session at the remote broker, is full.
 	{"bridge-queue-full", rules(lost), func(m *model, v *violation) bool {
 		return slices.ContainsFunc(m.droppableCrossings(v.publication), func(p *publication) bool {
-			return m.payForCrossing(v, p)
+			return m.bridgeMayOverflow(p) && m.payForCrossing(v, p)
 		})
 	}},
-	// streams.md: the stream of a tenant misses what comes while the disk is full.
+	// bridges.md: without room, newer messages displace the oldest one in one of these queues.
+	{"displaced-in-bridge", rules(lost), func(m *model, v *violation) bool {
+		return slices.ContainsFunc(m.droppableCrossings(v.publication), func(p *publication) bool {
+			return m.bridgeMayDisplace(p) && m.payForCrossing(v, p)
+		})
+	}},
+	// flows.md: so they do in the queue of a flow, which takes none at QoS 0 above its floor.
+	{"displaced-in-flow", rules(lost), func(m *model, v *violation) bool {
+		return v.meets(func(o *history.Object, p *publication) bool {
+			return m.flowMayDrop(o, p) && m.payOnce(v, payment{p, o}, m.handledBy(p), queueFull)
+		})
+	}},
+	// streams.md: the stream of a tenant misses what comes while the disk is nearly full.
 	{"stream-drops", rules(lost), func(m *model, v *violation) bool {
 		return v.meets(func(o *history.Object, p *publication) bool {
-			return o.Kind == plan.Stream && o.Space.IsTenant() &&
-				m.couldNotStore(p.earliest, p.latest) &&
+			lacksRoom := m.couldNotStore(p.earliest, p.latest) ||
+				m.hadLittleRoom(o.Site, p.earliest, p.latest)
+			return o.Kind == plan.Stream && o.Space.IsTenant() && lacksRoom &&
 				m.payOnce(v, payment{p, o}, p.latest, streamDrops)
 		})
 	}},
@@ -61,6 +74,10 @@ var drops = []predicate{
 	{"queue-full", rules(lost), func(m *model, v *violation) bool {
 		return m.receiverMayOverflow(v) && m.spend(v, queueFull, bufferFull)
 	}},
+	// concepts.md: without room, newer messages displace the oldest of a queue above its floor.
+	{"displaced", rules(lost), func(m *model, v *violation) bool {
+		return m.receiverMayDisplace(v) && m.spend(v, queueFull)
+	}},
 	// queues.md: the full queue of a tenant misses what others publish.
 	{"tenant-queue-full", rules(lost), func(m *model, v *violation) bool {
 		o, p := v.object, v.publication
@@ -75,7 +92,9 @@ var drops = []predicate{
 	// The retained messages for a subscription at QoS 1 or 2 go through the same queue.
 	{"queue-full-of-retained", rules(missingRetained), func(m *model, v *violation) bool {
 		sub := v.subscription
-		return sub.qosOf(v.publication) > 0 && len(sub.session.deliveries) >= m.maxQueued() &&
+		mayBeFull := m.setup.MaxQueued > 0 || sub.requested <= m.roomShortUntil(sub.session)
+		return sub.qosOf(v.publication) > 0 && mayBeFull &&
+			len(sub.session.deliveries) >= m.sessionFloor() &&
 			(m.wasSuperseded(v) || m.spend(v, queueFull))
 	}},
 }
@@ -85,10 +104,20 @@ var drops = []predicate{
 func (m *model) receiverMayOverflow(v *violation) bool {
 	return slices.ContainsFunc(v.receivers(), func(sub *subscription) bool {
 		return !m.makesRoom(sub, v.publication) &&
-			m.mayOverflow(sub.session, v.publication, func(other *publication) bool {
+			m.mayOverflow(sub, v.publication, func(other *publication) bool {
 				return !m.isUnpaced(sub.session, v.publication) || other.came(byDelay) == nil
 			})
 	})
+}
+
+// receiverMayDisplace reports whether newer messages may have displaced one that a session lacks.
+func (m *model) receiverMayDisplace(v *violation) bool {
+	return slices.ContainsFunc(v.receivers(),
+		func(sub *subscription) bool { return m.mayBeDisplaced(sub.session, v.publication) })
+}
+
+func (m *model) receiverMayDrop(v *violation) bool {
+	return m.receiverMayOverflow(v) || m.receiverMayDisplace(v)
 }
 
 // makesRoom reports whether a publication is a will whose subscriber was connected when it was
@@ -118,7 +147,7 @@ func (a *audience) backlogTime(s *session, p *publication) time.Duration {
 	const defaultWindow, tripsPerMessage = 20, 8
 	window := min(cmp.Or(a.setup.MaxInflight, defaultWindow),
 		cmp.Or(s.client.ReceiveMaximum, defaultWindow))
-	rounds := a.longestQueue(s, p, anyPublication) / window
+	rounds := a.longestQueue(s, p, a.setup.DropOldest, anyPublication) / window
 	return time.Duration(rounds*tripsPerMessage) * time.Duration(a.setup.Latency)
 }
 
@@ -140,7 +169,7 @@ func (m *model) mayLoseToGlance(v *violation) bool {
 // drops its oldest message, or the message expires, that happens when the message is routed.
 func (m *model) droppedBy(v *violation) time.Duration {
 	p := v.publication
-	if v.rule != lost || m.setup.DropOldest || p.message.Expiry > 0 || v.group != nil {
+	if v.rule != lost || m.dropsOldest() || p.message.Expiry > 0 || v.group != nil {
 		return v.at
 	}
 	return p.latest
@@ -159,7 +188,7 @@ func (v *violation) receivers() []*subscription {
 // does not ask other nodes before the first batch of a burst, and a tiny queue is often too full
 // for that batch.
 func (m *model) isUnpaced(s *session, p *publication) bool {
-	if m.setup.IsCluster(p.site) && m.maxQueued() < pace.MaxBatch {
+	if m.setup.IsCluster(p.site) && m.sessionFloor() < pace.MaxBatch {
 		return false
 	}
 	return p.route == byDelay && m.keepsUp(s, p.earliest-moment, p.latest)

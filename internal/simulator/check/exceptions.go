@@ -59,7 +59,7 @@ var exceptions = []predicate{
 			old, sub := v.publication, v.subscription
 			isFirstDue := m.arrivesAtFirstTry(old) && sub != nil && sub.covers(old) &&
 				sub.qosOf(old) > 0 && old.message.Expiry == 0 &&
-				!m.mayOverflow(sub.session, old, anyPublication)
+				!m.mayDrop(sub, old)
 			return !isFirstDue && (old.repeatable || old.route != direct && v.other.repeatable)
 		}
 		return v.publication.repeatable && !v.isReplay()

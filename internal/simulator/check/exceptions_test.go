@@ -1,6 +1,7 @@
 package check
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -34,7 +35,9 @@ type border struct {
 
 func TestEachExceptionEndsWhereItShould(t *testing.T) {
 	hasBorder := make(map[string]bool)
-	for _, all := range [][]border{repeatBorders, connectBorders, objectBorders, dropBorders} {
+	for _, all := range [][]border{
+		repeatBorders, connectBorders, objectBorders, dropBorders, roomBorders(),
+	} {
 		for _, b := range all {
 			name, _, _ := strings.Cut(b.name, ",")
 			hasBorder[name] = true
@@ -344,7 +347,82 @@ func overflowBridge(s stage, missed int, apart float64) {
 	}
 }
 
+// displace lets a receiver get three messages but one, while the floor is 2. It returns those that
+// arrive.
+func displace(s stage, missed int, shortUntil float64) []*history.Message {
+	s.Plan.Setup.Floor, s.Sites[0].Counters[queueFull] = 2, 1
+	s.Sites[0].Shortages = []history.Period{{To: seconds(shortUntil)}}
+	publisher := s.join(plain)
+	for _, at := range []float64{10, 11, 12} {
+		publish(publisher, 2, at)
+	}
+	return slices.Delete(slices.Clone(publisher.Client.Messages), missed, missed+1)
+}
+
+// displacers build a history in which one kind of queue has displaced a message.
+var displacers = map[string]func(s stage, arrived []*history.Message){
+	"displaced": func(s stage, arrived []*history.Message) {
+		subscriber := reconnect(subscribe(s.join(persistent), "a/#", 2), 5, 30)
+		for _, m := range arrived {
+			receive(subscriber, m, 2, 30)
+		}
+	},
+	"displaced-in-bridge": func(s stage, arrived []*history.Message) {
+		s.bridge()
+		subscriber := subscribe(s.join(plan.Client{Site: 1}), "a/#", 2)
+		for _, m := range arrived {
+			receive(subscriber, m, 2, 13)
+		}
+	},
+	"displaced-in-flow": func(s stage, arrived []*history.Message) {
+		flow := s.create(plan.Object{Kind: plan.Flow, Mode: plan.Webhook})
+		for _, m := range arrived {
+			flow.Content = append(flow.Content, copyOf(m, 13))
+		}
+	},
+}
+
+// roomBorders has for each kind of queue what a displacement needs.
+func roomBorders() (all []border) {
+	for name, build := range displacers {
+		all = append(all,
+			border{name + ", while room is short", func(s stage, which side) {
+				build(s, displace(s, 0, either(which, 10.5, 9.5)))
+			}},
+			border{name + ", if it is the oldest", func(s stage, which side) {
+				build(s, displace(s, either(which, 0, 1), 20))
+			}},
+			border{name + ", if it is counted", func(s stage, which side) {
+				build(s, displace(s, 0, 20))
+				countDrop(s, which, queueFull)
+			}},
+			border{name + ", above the floor", func(s stage, which side) {
+				build(s, displace(s, 0, 20))
+				s.Plan.Setup.Floor = either(which, 2, 0)
+			}})
+	}
+	return all
+}
+
 var dropBorders = []border{
+	{"displaced, in memory", func(s stage, which side) {
+		subscriber := subscribe(s.join(plain), "a/#", 2)
+		for _, m := range displace(s, 0, 20) {
+			receive(subscriber, m, 2, 13)
+		}
+		s.Plan.Setup.QueueMemory = either(which, 1, 0)
+	}},
+	{"queue-full, only with a limit", func(s stage, which side) {
+		const floor = 1000
+		s.Plan.Setup.MaxQueued = either(which, floor, 0)
+		subscriber := reconnect(subscribe(s.join(persistent), "a/#", 1), 5, 30)
+		publisher := s.join(plain)
+		for range floor {
+			receive(subscriber, publish(publisher, 1, 10), 1, 30)
+		}
+		publish(publisher, 1, 11)
+		countDrop(s, inside, queueFull)
+	}},
 	{"bridge-queue-full", func(s stage, which side) {
 		overflowBridge(s, either(which, 1, 2), 0.01)
 	}},
@@ -360,6 +438,12 @@ var dropBorders = []border{
 		for range either(which, 1, 2) {
 			publish(publisher, 1, 10)
 		}
+		countDrop(s, inside, streamDrops)
+	}},
+	{"stream-drops, with little room", func(s stage, which side) {
+		s.create(plan.Object{Kind: plan.Stream, Space: plan.QuietTenant})
+		s.Sites[0].Shortages = []history.Period{{To: seconds(either(which, 7.5, 6.5))}}
+		publish(s.join(plan.Client{Space: plan.QuietTenant}), 1, 10)
 		countDrop(s, inside, streamDrops)
 	}},
 	{"delayed-refused", func(s stage, which side) {

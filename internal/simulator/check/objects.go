@@ -158,7 +158,7 @@ func (m *model) hasCrossed(o *history.Object, p *publication) bool {
 			}
 			isWatched = isWatched || s.client.Site == 0 && s.survives && sub.source == live &&
 				sub.covers(&job) && sub.qosOf(&job) > 0 && sub.mayGet(&job, never, false) &&
-				!m.mayOverflow(s, &job, anyPublication)
+				!m.mayDrop(sub, &job)
 		}
 	}
 	if !isWatched {

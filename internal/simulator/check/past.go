@@ -114,7 +114,9 @@ func (m *model) checkCoverage(o *history.Object, inputs []*publication, got *inb
 	}
 	v := violation{rule: wrongCoverage, at: m.Settled, site: o.Site, object: o}
 	m.count("a stream that says from when on it is complete")
-	if o.CutBefore != nil && len(o.Absences) == 0 && !m.hadEver(never, diskFaults...) {
+	hasCause := len(o.Absences) > 0 || m.hadEver(never, diskFaults...) ||
+		o.Space.IsTenant() && m.hadLittleRoom(o.Site, -never, never)
+	if o.CutBefore != nil && !hasCause {
 		m.report(v, "the stream %s says without a cause that it is incomplete", o.Name)
 	}
 	begins := o.Created

@@ -84,7 +84,7 @@ func (m *model) payForCrossing(v *violation, crossed *publication) bool {
 		return true
 	}
 	isCounted := v.knownFault == "" && !m.Sites[site].WasUnwatched(crossed.parent.earliest, until)
-	if isCounted && m.receiverMayOverflow(v) {
+	if isCounted && m.receiverMayDrop(v) {
 		m.doubts = append(m.doubts, doubt{drop, v.site})
 	}
 	return true
@@ -183,7 +183,7 @@ func (m *model) paysLate(v *violation) int {
 		return 0
 	}
 	causes := len(m.droppableCrossings(v.publication))
-	if causes > 0 && m.receiverMayOverflow(v) {
+	if causes > 0 && m.receiverMayDrop(v) {
 		causes++
 	}
 	if causes > 1 {
@@ -196,7 +196,7 @@ func (m *model) paysLate(v *violation) int {
 // bridge may have dropped, the first one first. A flow can send a message back over the bridge.
 func (a *audience) droppableCrossings(p *publication) (all []*publication) {
 	for ; p != nil; p = p.parent {
-		if p.route == byBridge && !a.hasArrived(p) && a.bridgeMayOverflow(p) {
+		if p.route == byBridge && !a.hasArrived(p) && a.bridgeMayDrop(p) {
 			all = append(all, p)
 		}
 	}

@@ -222,7 +222,7 @@ func (f *fanOut) addDelayed(p *publication) {
 		due := min(p.latest+delay, never)
 		p.latest = f.calmAfter(p.site, min(due+while, never))
 		wait := pace.Patience
-		if f.setup.MaxQueued > 0 && f.setup.MaxQueued < pace.MaxBatch {
+		if f.sessionFloor() < pace.MaxBatch {
 			wait = pace.BurstPatience // A burst waits for one tiny queue after the other.
 		}
 		p.latest = min(max(p.latest, f.calmAfter(p.site, due)+wait), never)

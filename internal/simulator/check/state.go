@@ -47,6 +47,10 @@ func (m *model) checkFlowWithState(o *history.Object, inputs []*publication) {
 		plan.Window: (*flowKey).checkWindows, plan.Silence: (*flowKey).checkSilence,
 	}[o.Mode]
 	for _, key := range slices.Sorted(maps.Keys(byKey)) {
+		if m.flowMayHaveDropped(o, byKey[key]) {
+			m.waive("a key of a flow with state, whose queue may have dropped a message")
+			continue
+		}
 		m.count("a key of a flow with state")
 		check(&flowKey{model: m, flow: o, topic: key, inputs: byKey[key], results: results[key]})
 	}

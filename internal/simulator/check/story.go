@@ -97,8 +97,19 @@ func (m *model) tell(v *violation) *story {
 // tellQueues says why a full queue does not explain a loss.
 func (m *model) tellQueues(s *story, v *violation) {
 	for _, sub := range v.receivers() {
-		s.add(v.at, "   The queue of %s had at most %d of %d messages.", sub.session.client.ID,
-			m.longestQueue(sub.session, v.publication, anyPublication), m.maxQueued())
+		id, shortUntil := sub.session.client.ID, m.roomShortUntil(sub.session)
+		longest := m.longestQueue(sub.session, v.publication, m.dropsOldest(), anyPublication)
+		switch {
+		case m.setup.MaxQueued > 0 || sub.qosOf(v.publication) == 0:
+			s.add(v.at, "   The queue of %s had at most %d of %d messages.", id, longest,
+				m.sessionFloor())
+		case shortUntil < v.publication.earliest:
+			s.add(v.at, "   The queue of %s had no limit, and enough room.", id)
+		default:
+			s.add(v.at, "   The queue of %s had at most %d messages, a floor of %d, and "+
+				"little room until %s.", id, longest, m.sessionFloor(),
+				strings.TrimSpace(history.Clock(shortUntil)))
+		}
 	}
 	if drops := m.Sites[v.site].Counters[queueFull]; drops > 0 && len(v.receivers()) > 0 {
 		s.add(v.at, "   The site has counted %v drops as queue_full, and %v earlier losses need them.",

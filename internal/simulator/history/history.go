@@ -204,6 +204,8 @@ type Site struct {
 	Counters map[string]float64
 	// Unwatched has the times in which a server may have counted something that nobody has read.
 	Unwatched []Period
+	// Shortages has the times of plan.LittleRoom, which is no Disturbance.
+	Shortages []Period
 	// Clock has each setting of the clock of a single broker, and each start of its process, in
 	// order.
 	Clock []ClockEvent

@@ -135,6 +135,7 @@ var triggers = []trigger{
 	{SlowSite, 1, needsCluster},
 	{DiskNearlyFull, 2, 0},
 	{DiskFull, 3, 0},
+	{LittleRoom, 0, 0}, // drawShortages draws it.
 	{DiskSlow, 3, needsPatched},
 	{DiskHangs, 4, needsPatched},
 	{DiskFails, 2, 0},
@@ -190,7 +191,9 @@ func (p *Plan) NeedsPatchedRuntime() bool {
 			}
 		}
 	}
-	return p.Setup.SyncTime > 0 || p.Setup.Secret || p.Setup.Preemption > 0 || len(p.Logins) > 0
+	s := &p.Setup
+	return s.SyncTime > 0 || s.Secret || s.Preemption > 0 || s.Floor > 0 || s.QueueMemory > 0 ||
+		len(p.Logins) > 0
 }
 
 // waitsUnderLock reports whether an action may make the nodes of a cluster wait for the network

@@ -10,11 +10,11 @@ const AskTopic = "asked"
 
 // drawAsks has the operator send direct messages, at ordinary times and around the faults. They
 // take a place in their client's queue, which the checks do not count. So there are none with tiny
-// limits, or for a client that acknowledges late.
+// queues, or for a client that acknowledges late.
 func (g *generator) drawAsks() {
 	clients := slices.DeleteFunc(slices.Clone(g.Clients),
 		func(c Client) bool { return c.AckDelay > 0 })
-	if g.Setup.MaxQueued > 0 || len(clients) == 0 || g.options.Stock {
+	if g.Setup.HasTinyQueues() || len(clients) == 0 || g.options.Stock {
 		return
 	}
 	for range oneOf(g, 0, 10, 30) {

@@ -14,6 +14,9 @@ const (
 	ShadowAccepted = "/accepted"
 )
 
+// statusFilter matches the states and the wills of all devices.
+const statusFilter = "status/+"
+
 // BackendPrefix begins the id of a client of the host that may publish into tenants.
 const BackendPrefix = "backend"
 
@@ -99,7 +102,7 @@ func (g *generator) drawSubscriptions(c *Client) []Step {
 	case n < 32 && g.withShared:
 		return []Step{{Topic: "$share/g/" + family + "/#", QoS: oneOf[byte](g, 1, 1, 2)}}
 	}
-	others := []string{"r/#", g.topicIn("r"), g.topicIn("r"), "status/+", "out/#"}
+	others := []string{"r/#", g.topicIn("r"), g.topicIn("r"), statusFilter, "out/#"}
 	if g.oneIn(4) {
 		filters = append(filters, oneOf(g, others...))
 	}

@@ -24,6 +24,7 @@ type generator struct {
 	*rand.Rand
 	options Options
 
+	isTuned    bool // The plan may have options that its layout and its features do not need.
 	spaces     []Space
 	withShared bool
 	// beat is the period on which clients send their ordinary messages. Those of one instant race
@@ -48,6 +49,8 @@ func Generate(seed uint64, o Options) *Plan {
 	g.drawUpgrades()
 	g.drawDissolution()
 	g.drawClients()
+	g.drawBacklogs()
+	g.drawShortages()
 	g.drawRushes()
 	g.drawLastWords()
 	g.drawDueBeforeCrash()
@@ -97,9 +100,14 @@ func (g *generator) drawSetup() {
 	}
 	s.WebhookTime = Duration(oneOf(g, 0, 5*time.Millisecond, 50*time.Millisecond))
 	s.RollCall = true
-	s.Partitioned = s.IsCluster(0) && g.oneIn(3)
-	if g.oneIn(2) {
-		s.MaxQueued, s.MaxInflight, s.DropOldest = oneOf(g, 5, 20), oneOf(g, 1, 3), g.oneIn(3)
+	g.isTuned = g.oneIn(2)
+	if g.isTuned {
+		s.Partitioned = s.IsCluster(0) && g.oneIn(2)
+		s.MaxQueued, s.MaxInflight = oneOf(g, 0, 5, 5, 5, 20, 20, 20), oneOf(g, 1, 3)
+		s.DropOldest = g.oneIn(3)
+	}
+	if s.MaxQueued == 0 && !g.options.Stock {
+		s.Floor = oneOf(g, 0, 3, 8, 20)
 	}
 	s.Delayed, s.Presence, s.Shadows, s.Tenants = g.oneIn(2), g.oneIn(2), g.oneIn(2), g.oneIn(2)
 	g.withShared = g.oneIn(2)
@@ -171,6 +179,9 @@ func (g *generator) drawObjects() {
 		o.Mode, o.OnlyEven = oneOf(g, Republish, Webhook), g.oneIn(3)
 		if o.Space != Host {
 			o.Mode = Republish
+		}
+		if o.Mode == Republish && g.oneIn(4) { // It takes the wills of the devices.
+			o.Filter, o.OnlyEven = statusFilter, false
 		}
 		if o.Mode == Webhook && g.oneIn(2) {
 			o.Batch = 5

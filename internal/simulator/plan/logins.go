@@ -99,7 +99,7 @@ func (g *generator) drawLogins() {
 	}
 	for _, user := range []string{"ann", "bob", "eve"} {
 		l := Login{ID: user, User: user, Persistent: g.oneIn(2), QoS: 1}
-		if l.Persistent && g.Setup.MaxQueued > 0 {
+		if l.Persistent && g.Setup.HasTinyQueues() {
 			l.QoS = 0 // The drops from its queue would be counted, and so excuse those of others.
 		}
 		g.Logins = append(g.Logins, l)
@@ -113,7 +113,7 @@ func (g *generator) drawLogins() {
 	for range oneOf(g, 0, 1, 2) {
 		g.drawChanges(g.denial())
 	}
-	if g.oneIn(4) {
+	if g.isTuned && g.oneIn(2) {
 		g.drawChanges(Setting{Kind: SizeLimit})
 	}
 	if g.oneIn(2) {

@@ -46,7 +46,13 @@ type Setup struct {
 	// RollCall publishes on each topic once all faults are over.
 	RollCall bool `json:"roll_call,omitempty"`
 
-	// The limits have their defaults if they are 0.
+	// Floor is how many messages the queues of sessions, bridges and flows keep without room, and
+	// QueueMemory is the room of those in memory, in bytes. They are no options, but scale the
+	// defaults down to a short run. With 0 the servers have their usual ones.
+	Floor       int `json:"floor,omitempty"`
+	QueueMemory int `json:"queue_memory,omitempty"`
+
+	// The configuration has a line for each of these limits that is not 0.
 	MaxQueued   int  `json:"max_queued,omitempty"`
 	MaxInflight int  `json:"max_inflight,omitempty"`
 	DropOldest  bool `json:"drop_oldest,omitempty"`
@@ -241,6 +247,19 @@ func (p *Plan) Object(name string) *Object {
 	return &p.Objects[i]
 }
 
+// HasDefaults reports whether the servers get no option but those that the plan's layout and
+// features need.
+func (p *Plan) HasDefaults() bool {
+	s := &p.Setup
+	isTuned := s.MaxQueued > 0 || s.MaxInflight > 0 || s.DropOldest || s.Partitioned ||
+		p.Changes(SizeLimit)
+	return !isTuned &&
+		!slices.ContainsFunc(p.Objects, func(o Object) bool { return o.MaxMessages > 0 })
+}
+
+// HasTinyQueues reports whether a few messages can bring a queue to its limit or its floor.
+func (s *Setup) HasTinyQueues() bool { return s.MaxQueued > 0 || s.Floor > 0 }
+
 // Traits returns the names of the plan's layout, features, faults and operations, sorted.
 func (p *Plan) Traits() []string {
 	s := &p.Setup
@@ -259,7 +278,10 @@ func (p *Plan) Traits() []string {
 	add("small-sizes", s.SmallSizes != 0)
 	add("older-level", s.Level != 0)
 	add("logins", len(p.Logins) > 0)
+	add("defaults", p.HasDefaults())
 	add("tiny-limits", s.MaxQueued > 0)
+	add("low-floor", s.Floor > 0)
+	add("little-memory", s.QueueMemory > 0)
 	add("delayed", s.Delayed)
 	add("presence", s.Presence)
 	add("shadows", s.Shadows)

@@ -40,6 +40,7 @@ func allTraits() []string {
 	all := []string{
 		"alone", "cluster", "bridge", "tls", "partitioned", "preemption",
 		"small-sizes", "older-level", "logins", "direct-messages",
+		"defaults", "low-floor", "little-memory",
 		"tiny-limits", "delayed", "presence", "shadows", "tenants",
 		"mount-point", "shared", "history", string(Stream), string(Queue), string(Create),
 	}
@@ -70,6 +71,27 @@ func TestTheGeneratorDrawsEveryTrait(t *testing.T) {
 	}
 	if len(missing) > 0 {
 		t.Errorf("no plan has %v", missing)
+	}
+}
+
+func TestHalfOfThePlansHaveTheDefaults(t *testing.T) {
+	const seeds = 1000
+	var defaults, withRoom, withoutRoom int
+	for seed := range uint64(seeds) {
+		traits := Generate(seed, Options{Clients: 1}).Traits()
+		if !slices.Contains(traits, "defaults") {
+			continue
+		}
+		defaults++
+		if slices.Contains(traits, string(LittleRoom)) {
+			withoutRoom++
+		} else if slices.Contains(traits, "low-floor") {
+			withRoom++
+		}
+	}
+	if defaults < seeds*45/100 || defaults > seeds*55/100 || min(withRoom, withoutRoom) < seeds/8 {
+		t.Errorf("%d of %d plans have the defaults, %d with room above a low floor, %d without",
+			defaults, seeds, withRoom, withoutRoom)
 	}
 }
 

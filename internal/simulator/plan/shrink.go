@@ -145,6 +145,8 @@ func (sh *shrinker) dropFeatures() {
 	})
 	sh.try(func(p *Plan) { p.Setup.Preemption = 0 })
 	sh.try(func(p *Plan) { p.Setup.SmallSizes = 0 })
+	sh.try(func(p *Plan) { p.Setup.QueueMemory = 0 })
+	sh.try(func(p *Plan) { p.Setup.Floor = 0 })
 	sh.try(func(p *Plan) {
 		p.Setup.MaxQueued, p.Setup.MaxInflight, p.Setup.DropOldest = 0, 0, false
 	})

@@ -66,8 +66,11 @@ func (s *Setup) validate() error {
 	switch {
 	case min(s.Latency, s.SyncTime, s.WebhookTime, s.Preemption) < 0:
 		return errors.New("latency, sync_time, webhook_time, preemption: expected no negative time")
-	case min(s.MaxQueued, s.MaxInflight) < 0:
-		return errors.New("max_queued and max_inflight: expected no negative number")
+	case min(s.MaxQueued, s.MaxInflight, s.Floor, s.QueueMemory) < 0:
+		return errors.New("max_queued, max_inflight, floor, queue_memory: expected no " +
+			"negative number")
+	case s.MaxQueued > 0 && s.Floor > 0:
+		return errors.New("floor: expected none beside max_queued")
 	case s.Level != 0 && !clusterlevel.Serves(s.Level) || wire.CheckLevel(s.Level) != nil:
 		return fmt.Errorf("level: expected one from %d to %d", clusterlevel.Oldest, wire.Newest())
 	case len(s.Bridge) > 0 && len(s.Sites) < 2:
@@ -148,6 +151,8 @@ func (p *Plan) validateStep(s *Step, c *Client) error {
 		return fmt.Errorf("expected nodes from 0 to %d", lastNode)
 	case min(s.At, s.For) < 0 || min(s.Repeat, s.Delay, s.Expiry, s.Padding) < 0:
 		return errors.New("expected no negative number or time")
+	case s.Do == LittleRoom && s.Value < 0:
+		return errors.New("expected no negative room")
 	case s.Do == Dissolve && !p.Setup.IsCluster(p.Setup.SiteOf(s.Node)):
 		return errors.New("expected the node of a cluster")
 	case ofClient:

@@ -37,6 +37,9 @@ type Disk struct {
 	fullUntil, slowUntil, hungUntil, failingUntil time.Duration
 	freeWhileFull                                 int64
 	slowSyncTime                                  time.Duration
+
+	crowdedUntil     time.Duration
+	freeWhileCrowded int64
 }
 
 // New returns an empty disk below the folder root. A sync takes syncTime on average.
@@ -75,6 +78,13 @@ func (d *Disk) Fill(free int64, length time.Duration) {
 	d.freeWhileFull, d.fullUntil = free, max(d.fullUntil, process.Now()+length)
 }
 
+// Crowd is Fill by a second program. While both last, the one that leaves less counts.
+func (d *Disk) Crowd(free int64, length time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.freeWhileCrowded, d.crowdedUntil = free, max(d.crowdedUntil, process.Now()+length)
+}
+
 // Slow makes each sync take syncTime, for a time.
 func (d *Disk) Slow(syncTime, length time.Duration) {
 	d.mu.Lock()
@@ -110,6 +120,9 @@ func (d *Disk) free() int64 {
 	}
 	if process.Now() < d.fullUntil {
 		free = min(free, d.freeWhileFull)
+	}
+	if process.Now() < d.crowdedUntil {
+		free = min(free, d.freeWhileCrowded)
 	}
 	return max(free, 0)
 }

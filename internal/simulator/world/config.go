@@ -61,6 +61,8 @@ func (n *node) configText(dir string) string {
 	l.add("things %t", setup.Shadows)
 	if setup.MaxQueued > 0 {
 		l.add("max_queued_messages %d", setup.MaxQueued)
+	}
+	if setup.MaxInflight > 0 {
 		l.add("max_inflight_messages %d", setup.MaxInflight)
 	}
 	if setup.DropOldest {

@@ -35,6 +35,21 @@ func (w *world) disturb(s plan.Step) {
 	}
 }
 
+// shortenRoom begins a plan.LittleRoom.
+func (w *world) shortenRoom(s plan.Step) {
+	const margin = 80 << 20 // Queues leave this free: the default reserve, and a quarter more.
+	site, now, length := w.nodes[s.Node].site, w.now(), time.Duration(s.For)
+	for _, n := range w.nodes {
+		if n.site == site {
+			n.disk.Crowd(margin+int64(s.Value), length)
+		}
+	}
+	shortage := history.Period{From: now, To: now + length}
+	w.record(func(h *history.History) {
+		h.Sites[site].Shortages = append(h.Sites[site].Shortages, shortage)
+	})
+}
+
 // errSkipped says that a step has had no effect, such as the kill of a node that is down.
 var errSkipped = errors.New("the step does not apply")
 

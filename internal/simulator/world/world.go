@@ -92,9 +92,12 @@ func Play(p *plan.Plan, o Options) (*history.History, error) {
 	finishLogins := w.startLogins()
 	for _, step := range p.Steps {
 		w.sleepUntil(time.Duration(step.At))
-		if step.Client != "" {
+		switch {
+		case step.Client != "":
 			w.client(step.Client).do(step)
-		} else {
+		case step.Do == plan.LittleRoom:
+			w.shortenRoom(step)
+		default:
 			w.tasks.Go(func() { w.disturb(step) })
 		}
 	}

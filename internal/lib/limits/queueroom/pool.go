@@ -3,6 +3,7 @@ package queueroom
 import (
 	"sync/atomic"
 
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 )
 
@@ -22,7 +23,7 @@ func (p *Pool) Change(before, after store.Waiting) {
 func (p *Pool) Weight() int64 { return p.weight.Load() }
 
 func pooled(w store.Waiting) int64 {
-	if w.Messages <= SessionFloor {
+	if w.Messages <= sizes.QueueFloor(SessionFloor) {
 		return 0
 	}
 	return Memory.Weight(w)

@@ -7,6 +7,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 )
 
@@ -86,7 +87,11 @@ const minSlack = 1 << 20
 // what is free.
 func (r Room) Backstop(w store.Waiting) store.Limit {
 	weight := r.Medium.Weight(w)
-	spare := max(r.Ceiling(w)-weight, 0) + max(r.Free/4, min(weight, minSlack))
+	slack := min(weight, minSlack)
+	if sizes.QueueFloor(SessionFloor) < SessionFloor { // A simulation's bursts are not scaled down.
+		slack = minSlack
+	}
+	spare := max(r.Ceiling(w)-weight, 0) + max(r.Free/4, slack)
 	return store.Limit{
 		Messages: int(min(int64(w.Messages)+spare/int64(r.Medium)+1, math.MaxInt32)),
 		Bytes:    w.Bytes + spare + 1,
