@@ -26,9 +26,8 @@ const (
 // DelayOptions give the prefix $delayed/N/ its meaning.
 type DelayOptions struct {
 	// Admit decides whether a message may wait. Its error should wrap a mqtt.ReasonCode, and an
-	// MQTT 5.0 client gets the text. onlyReplaces becomes Delayed.OnlyReplaces. Admit must not
-	// wait.
-	Admit func(DelayRequest) (onlyReplaces bool, err error)
+	// MQTT 5.0 client gets the text. Admit must not wait.
+	Admit func(DelayRequest) error
 	// MountPoints are those of the listeners. Stored wills need them before any listener is served.
 	MountPoints []string
 }
@@ -56,8 +55,6 @@ type Delayed struct {
 	Due time.Time
 	// Key is the value of the user property delay-key, or empty.
 	Key string
-	// OnlyReplaces is what DelayOptions.Admit has returned.
-	OnlyReplaces bool
 
 	// fromClient is false if the publisher is a part of the program, to which no rules apply.
 	fromClient bool
@@ -143,9 +140,7 @@ func (bt *batch) admitWaiting(m *message, seconds int64) ([]byte, error) {
 	if len(m.topic) > topic.MaxBytes-delay.MaxHeader {
 		return nil, delay.ErrTooLong
 	}
-	var err error
-	header.OnlyReplaces, err = bt.o.Delay.Admit(request)
-	if err != nil {
+	if err := bt.o.Delay.Admit(request); err != nil {
 		return nil, err
 	}
 	return header.Topic(m.topic), nil
@@ -158,8 +153,7 @@ func (s Delays) Read(m *store.Message) (*Delayed, error) {
 		return nil, fmt.Errorf("broker: a delayed message: %w", err)
 	}
 	d := &Delayed{
-		Message: *m, Key: delay.KeyOf(m.Properties), OnlyReplaces: header.OnlyReplaces,
-		fromClient: header.FromClient,
+		Message: *m, Key: delay.KeyOf(m.Properties), fromClient: header.FromClient,
 	}
 	d.Message.Topic, d.Message.Retain = target, header.Retain
 	from := publisherOf(m)

@@ -18,12 +18,12 @@ type delayLimit struct {
 	admitted atomic.Int64
 }
 
-func (d *delayLimit) admit(broker.DelayRequest) (bool, error) {
+func (d *delayLimit) admit(broker.DelayRequest) error {
 	if d.isFull.Load() {
-		return false, &resources.NoRoomError{Err: mqtt.QuotaExceeded, Lasts: d.isFull.Load}
+		return &resources.NoRoomError{Err: mqtt.QuotaExceeded, Lasts: d.isFull.Load}
 	}
 	d.admitted.Add(1)
-	return false, nil
+	return nil
 }
 
 func TestALinkKeepsADelayedMessageUntilThereIsRoom(t *testing.T) {

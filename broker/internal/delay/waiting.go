@@ -24,19 +24,19 @@ type Header struct {
 	// Address is that of the publisher of a retained message, if a limit needs it.
 	Address netip.Addr
 
-	Retain       bool
-	OnlyReplaces bool
-	FromClient   bool // The rules apply to the publisher.
-	OfTenant     bool // The publisher belongs to the tenant of the topic.
-	Granted      bool // The rights of the publisher came with its login, as in a token.
+	Retain     bool
+	FromClient bool // The rules apply to the publisher.
+	OfTenant   bool // The publisher belongs to the tenant of the topic.
+	Granted    bool // The rights of the publisher came with its login, as in a token.
 }
 
-// flagLetters has a letter for each result of flags.
-const flagLetters = "roctg"
+// flagLetters has a letter for each result of flags. Stored topics may also have an o, which has no
+// meaning, and must get none.
+const flagLetters = "rctg"
 
 // flags returns the fields that the letters of flagLetters stand for, in the same order.
 func (h *Header) flags() [len(flagLetters)]*bool {
-	return [...]*bool{&h.Retain, &h.OnlyReplaces, &h.FromClient, &h.OfTenant, &h.Granted}
+	return [...]*bool{&h.Retain, &h.FromClient, &h.OfTenant, &h.Granted}
 }
 
 // Topic returns the topic under which a message to target waits.

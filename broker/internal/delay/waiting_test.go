@@ -25,15 +25,16 @@ func TestTopicsOfWaitingMessagesKeepTheirFormat(t *testing.T) {
 		{Header{Seconds: 300, FromClient: true}, "hall/light"},
 		{Header{
 			Seconds: 1798671363, Address: netip.MustParseAddr("2001:db8::1"), Retain: true,
-			OnlyReplaces: true, FromClient: true, OfTenant: true, Granted: true,
+			FromClient: true, OfTenant: true, Granted: true,
 		}, "$tenant/acme/a//b"},
 	} {
 		header, target, err := ParseWaiting(stored[i])
 		if err != nil || header != want.header || target != want.target {
 			t.Errorf("%s: got %+v, %s, %v", stored[i], header, target, err)
 		}
-		if got := string(want.header.Topic([]byte(want.target))); got != stored[i] {
-			t.Errorf("got %s, want %s", got, stored[i])
+		written := strings.Replace(stored[i], "/roctg/", "/rctg/", 1) // The o is only read.
+		if got := string(want.header.Topic([]byte(want.target))); got != written {
+			t.Errorf("got %s, want %s", got, written)
 		}
 	}
 	if _, _, err := ParseWaiting("$CONTROL/delayed/2/5///a"); err == nil {

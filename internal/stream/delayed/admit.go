@@ -26,6 +26,9 @@ type demand struct {
 	// messages and bytes are what the message adds. They are lower if it replaces another.
 	messages int
 	bytes    int64
+	// mayReplace is set for a message with a key on a node that does not own the log, and so does
+	// not know the keys. It may exceed the limits by about a third, so replacing works at a limit.
+	mayReplace bool
 }
 
 // demandOf returns the demand of a message that replaces none. tenant may be nil.
@@ -50,6 +53,9 @@ func (s *settings) check(d demand, inUse ...*usages) error {
 		own.Messages += u.Tenants[d.tenant].Messages
 		own.Bytes += u.Tenants[d.tenant].Bytes
 	}
+	if d.mayReplace {
+		all, own = all.lessened(), own.lessened()
+	}
 	// A tenant has the same share of the bytes as of the messages.
 	ownBytes := int64(float64(s.MaxBytes) * float64(d.tenantLimit) / float64(s.MaxMessages))
 	switch {
@@ -65,30 +71,30 @@ func (s *settings) check(d demand, inUse ...*usages) error {
 	return nil
 }
 
+// lessened returns what a usage counts as for a message that may replace another.
+func (u usage) lessened() usage {
+	return usage{Messages: max(u.Messages-1, 0) * 3 / 4, Bytes: u.Bytes * 3 / 4}
+}
+
 func full(format string, limit int64) error {
 	return fmt.Errorf(format+": %w", limit, mqtt.QuotaExceeded)
 }
 
-// admit implements broker.DelayOptions.Admit. Only the owner of the log knows the keys. So beyond a
-// limit another node lets a message with a key pass, and the owner drops it if it replaces none.
-func (m *Messages) admit(r broker.DelayRequest) (onlyReplaces bool, _ error) {
+// admit implements broker.DelayOptions.Admit.
+func (m *Messages) admit(r broker.DelayRequest) error {
 	if r.Cancels {
-		return false, nil
+		return nil
 	}
 	d, key := m.demandOf(r.Tenant, r.Size), hashKey(r.Topic, r.Key)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	err := m.checkRoom(&d, key)
-	if err != nil && r.Key != "" && m.schedule == nil {
-		return true, nil
-	}
-	if err != nil {
+	if err := m.checkRoom(&d, r, key); err != nil {
 		m.outcomes[refused].Add(1)
 		r.Tenant.Add(broker.UseRefusals, 1)
 		if d.tenant != "" && d.tenantLimit == 0 { // Waiting for room would not help.
-			return false, err
+			return err
 		}
-		return false, &resources.NoRoomError{Err: err, Lasts: func() bool { return m.lacksRoom(r) }}
+		return &resources.NoRoomError{Err: err, Lasts: func() bool { return m.lacksRoom(r) }}
 	}
 	m.pending.add(d.tenant, d.messages, max(d.bytes, 0))
 	if r.Key != "" {
@@ -97,7 +103,7 @@ func (m *Messages) admit(r broker.DelayRequest) (onlyReplaces bool, _ error) {
 		}
 		m.pending.sizeByKey[key] = r.Size
 	}
-	return false, nil
+	return nil
 }
 
 // lacksRoom reports whether a message would exceed a limit now.
@@ -105,12 +111,13 @@ func (m *Messages) lacksRoom(r broker.DelayRequest) bool {
 	d := m.demandOf(r.Tenant, r.Size)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.checkRoom(&d, hashKey(r.Topic, r.Key)) != nil
+	return m.checkRoom(&d, r, hashKey(r.Topic, r.Key)) != nil
 }
 
 // checkRoom subtracts the message with the same key from a demand, and returns an error if the rest
 // exceeds a limit. The caller holds m.mu.
-func (m *Messages) checkRoom(d *demand, key keyHash) error {
+func (m *Messages) checkRoom(d *demand, r broker.DelayRequest, key keyHash) error {
+	d.mayReplace = r.Key != "" && m.schedule == nil
 	known := &m.reported
 	var old *entry
 	if m.schedule != nil {

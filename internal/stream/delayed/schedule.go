@@ -33,9 +33,6 @@ type schedule struct {
 	fail context.CancelCauseFunc
 	// skew is clock.Skew when the schedule began.
 	skew time.Duration
-	// inherited is the newest ordinal when the schedule began. The predecessor of a message up to
-	// it may have been removed already.
-	inherited uint64
 	// table is guarded by m.mu. It is only changed with working held.
 	table *table
 
@@ -63,7 +60,7 @@ func (m *Messages) run(ctx context.Context, l *broker.Log) error {
 func (m *Messages) runSchedule(ctx context.Context, l *broker.Log) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	s := &schedule{
-		m: m, log: l, fail: fail, skew: clock.Skew(time.Now()), inherited: l.Size().Newest,
+		m: m, log: l, fail: fail, skew: clock.Skew(time.Now()),
 		table: newTable(), pacer: broker.NewPacer(m.o.Broker, pace.Patience), began: time.Now(),
 	}
 	m.setSchedule(s)
@@ -166,10 +163,6 @@ func (s *schedule) index(w *writes, stored store.Delivery) error {
 		position: position{d.Due.UnixMilli(), stored.Ordinal}, size: d.Message.Size(),
 		key: hashKey(d.Message.Topic, d.Key), tenant: strings.Clone(tenant),
 	}
-	if d.OnlyReplaces && e.Ordinal > s.inherited && !s.fits(e) {
-		m.drop(d, broker.DropRefused)
-		return w.commit(broker.Unit{Settle: []store.Delivery{stored}})
-	}
 	old := s.replace(e, d.Cancels())
 	var settle []store.Delivery
 	outcome := replaced
@@ -188,21 +181,6 @@ func (s *schedule) index(w *writes, stored store.Delivery) error {
 		return nil
 	}
 	return w.commit(broker.Unit{Settle: settle})
-}
-
-// fits reports whether a message that another node has admitted is within the limits.
-func (s *schedule) fits(e *entry) bool {
-	var tenant *broker.Tenant
-	if e.tenant != "" {
-		tenant = &broker.Tenant{Name: e.tenant}
-	}
-	d := s.m.demandOf(tenant, e.size)
-	s.m.mu.Lock()
-	defer s.m.mu.Unlock()
-	if old := s.table.byKey[e.key]; old != nil {
-		d.replace(old.size)
-	}
-	return s.m.settings.Load().check(d, &s.table.usages) == nil
 }
 
 // replace removes and returns the entry with the key of e, if there is one. Unless the message of e

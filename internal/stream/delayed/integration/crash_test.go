@@ -166,6 +166,18 @@ func TestANodeWithoutTheLogKeepsToTheLimit(t *testing.T) {
 	send(t, pub, "$delayed/1000/a", "new", "k")
 	waiting(t, other.Admin(), "a=new")
 	gets(t, pub)
+	// A key that replaces nothing is either refused or kept.
+	want := []string{"a=new"}
+	for n := 0; ; n++ {
+		topic := fmt.Sprint("c", n)
+		if pub.PublishPacket(message("$delayed/2000/"+topic, "x", topic)).Failed() {
+			break
+		}
+		if want = append(want, topic+"=x"); n > 10 {
+			t.Fatal("new keys have no limit")
+		}
+	}
+	waiting(t, other.Admin(), want...)
 	send(t, pub, "$delayed/0/a", "", "k")
-	waiting(t, other.Admin())
+	waiting(t, other.Admin(), want[1:]...)
 }
