@@ -3,6 +3,7 @@
 package deploy
 
 import (
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -195,5 +196,13 @@ config: |
 		"--ws", "-p", "80", "-t", "kept", "-C", "1", "-W", "60")
 	if got != "everywhere\n" {
 		t.Errorf("another node has %q", got)
+	}
+	backlog, err := os.ReadFile("../packaging/backlog.sh")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, step := range []string{"fill", "take"} {
+		run(t, "runc", "exec", containers[i], "/bin/sh", "-c", string(backlog), "backlog", step,
+			"-u", "ann", "-P", "pw")
 	}
 }

@@ -12,5 +12,5 @@ trap 'rm -rf "$work"' EXIT
 
 cp "$1" "$work/old.deb"
 cp "$2" "$work/new.deb"
-cp packaging/installed.sh "$work"
+cp packaging/installed.sh packaging/backlog.sh "$work"
 packaging/machine.sh "$work" /test/installed.sh

@@ -35,6 +35,11 @@ systemctl is-active unio.service
 journalctl -u unio | grep -q "Clients can connect to 127.0.0.1:1883"
 unio clients # over the socket for operators
 
+say "a long queue outlasts a restart"
+./backlog.sh fill
+systemctl restart unio.service
+./backlog.sh take
+
 say "files belong to whom they should"
 owned /usr/bin/unio root:root 755
 owned /etc/unio root:unio 2750

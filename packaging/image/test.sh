@@ -83,6 +83,7 @@ inside() { runc exec "$name" "$@"; }
 healthy() { inside "$(instruction HEALTHCHECK | jq -r '.[0]')"; }
 keep() { inside mosquitto_pub -t kept -m "in the volume" -q 1 -r "$@"; }
 is_kept() { [ "$(inside mosquitto_sub -t kept -C 1 -W 10 "$@")" = "in the volume" ]; }
+backlog() { inside /bin/sh -c "$(cat packaging/backlog.sh)" backlog "$@"; }
 persistent=('listener 1883' 'persistence true' 'persistence_location /mosquitto/data/')
 
 service "PUID owns the data, which outlives the container"
@@ -106,9 +107,11 @@ inside /bin/sh -c 'mosquitto_pub -t alive -n || exit 1'
 inside /bin/sh -c 'mosquitto_sub -t "\$SYS/#" -C 1 -i healthcheck -W 20 | grep -q .'
 [ "$(inside pidof mosquitto)" = 1 ]
 keep # That file has no persistence line.
+backlog fill
 stop
 start
 is_kept
+backlog take
 
 service "an entrypoint creates a password file that the broker can reload"
 configure "${persistent[@]}" 'password_file /mosquitto/data/passwd' 'acl_file /mosquitto/config/acl'
