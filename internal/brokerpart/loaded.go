@@ -68,6 +68,7 @@ func checkWithoutStore(cfg *config.Config) (warnings []config.Warning, _ error) 
 		return warnings, nil
 	}
 	at := cfg.Origin("delayed_messages", -1)
-	err := errors.New("expected persistence true: delayed messages wait on the disk")
+	err := errors.New("expected persistence true: delayed messages wait on the disk, so they also " +
+		"rule out -p 0 and --ephemeral")
 	return warnings, config.Errors{}.Add(err, at.File, at.Line, "delayed_messages")
 }

@@ -45,6 +45,12 @@ func configureStart(f *flags) (*config.Config, error) {
 	if err == nil {
 		return cfg, nil
 	}
+	// In memory, the broker would let in those whom its stored users and bans keep out.
+	if datadir.MayHaveStore(cfg) {
+		return nil, fmt.Errorf("the broker cannot write its store: %w. Give %s to the broker's "+
+			"user, or begin without that data: use --ephemeral, or set persistence_location", err,
+			cfg.PersistenceLocation)
+	}
 	if cfg.Cluster.Name != "" || cfg.Delayed.On {
 		return nil, fmt.Errorf("this configuration cannot run in memory: %w. Set "+
 			"persistence_location to a folder that the broker can write to", err)
@@ -109,7 +115,7 @@ func (p *process) nameEarlierData() {
 	case !p.cfg.Persistence:
 		p.log.Info(begin + "has left data in " + dir + ".")
 	default:
-		p.log.Info(begin + "has left data. To go on with that, use the line: " +
+		p.log.Info(begin + "has left data. If that was this broker, use the line: " +
 			"persistence_location " + dir)
 	}
 }

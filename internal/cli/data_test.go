@@ -242,7 +242,7 @@ func TestTheFirstStartAfterInitTakesOverTheDefaultStore(t *testing.T) {
 
 	file := filepath.Join(dir, "unio.conf")
 	early := h.launch("", "-c", file)
-	early.Await("Stop the broker that runs without a configuration")
+	early.Await("Stop the broker from before the set-up")
 	if status := early.Status(); status != exit.Failure {
 		t.Errorf("beside the first broker the status is %d", status)
 	}
@@ -257,6 +257,41 @@ func TestTheFirstStartAfterInitTakesOverTheDefaultStore(t *testing.T) {
 		t.Errorf("the operator is lost: %s, %v", accounts, err)
 	}
 	expectNothingStored(t)
+}
+
+func TestInitTakesOverTheStoreOfTheFileThatItReplaces(t *testing.T) {
+	t.Parallel()
+	h, dir := newHost(t), testenv.ShortDir(t)
+	h.start("-p", h.port).Terminate() // This store has no data.
+	file := testenv.WriteFile(t, filepath.Join(dir, "unio.conf"),
+		"user root\nallow_anonymous true\nlistener "+h.port+" 127.0.0.1\n")
+	trial := h.start("-c", file)
+	h.leaveData()
+	trial.Terminate()
+	h.command("secret\n", "init", "--dir", dir, "--user", "joe", "--lan=false", "--tls=false",
+		"--force", "--port", h.port, "--console-port", strconv.Itoa(testenv.FreePort(t)))
+	h.start("-c", file).Await(loadedData)
+}
+
+func TestABrokerDoesNotRunInMemoryBesideAStoreThatItCannotWrite(t *testing.T) {
+	t.Parallel()
+	h := newHost(t)
+	p := h.start("-p", h.port)
+	folder := dataFolder(p)
+	p.Terminate()
+	closed, mode := folder, os.FileMode(0o500)
+	if os.Geteuid() == 0 { // The broker becomes another user, and root mends the folder itself.
+		closed, mode = filepath.Dir(folder), 0o700
+	}
+	if err := os.Chmod(closed, mode); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.Chmod(closed, 0o700) }) // Otherwise its removal fails.
+	p = h.launch("", "-p", h.port)
+	p.Await("the broker cannot write its store")
+	if p.Status() == exit.OK {
+		t.Error("the broker has run without its store")
+	}
 }
 
 func TestTheNoteOfAnEarlierSetupIsFollowed(t *testing.T) {

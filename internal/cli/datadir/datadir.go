@@ -19,6 +19,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cli/account"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/store/disk"
 )
 
 // Variable names the default folder of every configuration, also under the name mosquitto. The
@@ -119,6 +120,11 @@ func nameOfPorts(ports ...uint16) string {
 // It returns an error if that user cannot write the store there.
 func Create(cfg *config.Config, user *account.Account) error {
 	dir := cfg.PersistenceLocation
+	if !MayHaveStore(cfg) { // A new store that is full from the start would serve nobody.
+		if err := disk.CheckSpace(dir, 0, uint64(cfg.PersistenceReserve)); err != nil {
+			return err
+		}
+	}
 	if user == nil {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return err
@@ -135,6 +141,12 @@ func Create(cfg *config.Config, user *account.Account) error {
 	// The start gives the store to the user, so only the folder above it counts.
 	err := user.Owner().As(func() { unwritable = probe(dir) })
 	return errors.Join(err, unwritable)
+}
+
+// MayHaveStore reports whether the folder of a configuration has a store, or cannot be looked into.
+func MayHaveStore(cfg *config.Config) bool {
+	_, err := os.Lstat(cfg.StorePath())
+	return err == nil || errors.Is(err, fs.ErrPermission) && exists(cfg.PersistenceLocation)
 }
 
 // createShared makes a folder, and those above it, so that every user may pass through them.

@@ -20,12 +20,15 @@ const maxOpened = 10
 type Earlier []candidate
 
 // WithData returns the first of the folders that has data. If there is none, it returns the first
-// one that this user may not read, and false. Otherwise it returns "".
+// one that this user may not read, and false. Otherwise it returns "". A folder of the same
+// configuration comes before all others, also if it cannot be read.
 func (e Earlier) WithData() (dir string, isCertain bool) {
 	for _, c := range e[:min(len(e), maxOpened)] {
 		switch err := findData(storeIn(c.dir)); {
 		case errors.Is(err, disk.ErrNotEmpty):
 			return c.dir, true
+		case errors.Is(err, fs.ErrPermission) && c.isOwn:
+			return c.dir, false
 		case errors.Is(err, fs.ErrPermission) && dir == "":
 			dir = c.dir
 		}
@@ -52,6 +55,7 @@ func storeIn(dir string) string {
 type candidate struct {
 	dir     string
 	written time.Time
+	isOwn   bool // It is of the same configuration.
 }
 
 // ListEarlier returns the default folders, except the one that a configuration uses. Its own default
@@ -82,7 +86,7 @@ func ListEarlier(cfg *config.Config) (all Earlier) {
 		}
 		c := candidate{dir: dir, written: info.ModTime()}
 		if filepath.Base(dir) == ownName {
-			c.written = time.Now()
+			c.written, c.isOwn = time.Now(), true
 		}
 		all = append(all, c)
 	}

@@ -1,11 +1,13 @@
 package datadir
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"github.com/uniomq/unio/config"
@@ -17,17 +19,50 @@ import (
 // new data folder, and the first start with the new configuration moves the data.
 
 // noteName is the name of that note. It has the name of a default folder, and not a path, so that
-// whoever may write it cannot make the broker move other files.
+// whoever may write it cannot make the broker move other files. A second line may have the id of the
+// user whose folder it is, which counts only in a data folder of root.
 const noteName = "take-over"
 
-// Trial returns the default folder of a broker that this user has started on a port without a
-// configuration file, if it has a store. Otherwise it returns "".
-func Trial(port uint16) string {
-	dir, err := trialOf(os.Geteuid(), nameOfPorts(port))
-	if err != nil || !exists(storeIn(dir)) {
-		return ""
+// A Trial is the default folder of a start before the set-up. The zero value stands for none.
+type Trial struct {
+	Dir  string
+	note string
+}
+
+// OwnTrial returns the trial that this user has started on a port without a configuration file.
+func OwnTrial(port uint16) Trial { return trialNamed(os.Geteuid(), nameOfPorts(port)) }
+
+// FindTrial returns the trial that a set-up takes over: a start with the file that it replaces, or
+// one without a file on its port. Under sudo, those of the caller count too. It prefers one that has
+// data, and then the order given here.
+func FindTrial(file string, port uint16) (found Trial) {
+	users := []int{os.Geteuid()}
+	if caller, err := strconv.Atoi(os.Getenv("SUDO_UID")); err == nil && users[0] == 0 {
+		users = append(users, caller)
 	}
-	return dir
+	for _, name := range []string{nameOfFile(file), nameOfPorts(port)} {
+		for _, uid := range users {
+			t := trialNamed(uid, name)
+			if t.Dir != "" && errors.Is(findData(storeIn(t.Dir)), disk.ErrNotEmpty) {
+				return t
+			}
+			found = cmp.Or(found, t)
+		}
+	}
+	return found
+}
+
+// trialNamed returns a default folder of a user, if it has a store.
+func trialNamed(uid int, name string) Trial {
+	dir, err := trialOf(uid, name)
+	if err != nil || !exists(storeIn(dir)) {
+		return Trial{}
+	}
+	t := Trial{Dir: dir, note: name + "\n"}
+	if uid != os.Geteuid() {
+		t.note += strconv.Itoa(uid) + "\n"
+	}
+	return t
 }
 
 func trialOf(uid int, name string) (string, error) {
@@ -38,13 +73,13 @@ func trialOf(uid int, name string) (string, error) {
 	return filepath.Join(parent, name), err
 }
 
-// RequestTakeover makes the first start with a new data folder take over the [Trial] of a port. It
-// reports whether there is anything to take over.
-func RequestTakeover(data string, port uint16) (bool, error) {
-	if Trial(port) == "" || exists(storeIn(data)) {
+// RequestTakeover makes the first start with a new data folder take over the trial. It reports
+// whether there is anything to take over.
+func (t Trial) RequestTakeover(data string) (bool, error) {
+	if t.Dir == "" || exists(storeIn(data)) {
 		return false, nil
 	}
-	return true, files.Replace(filepath.Join(data, noteName), []byte(nameOfPorts(port)+"\n"))
+	return true, files.Replace(filepath.Join(data, noteName), []byte(t.note))
 }
 
 // TakeOver moves what RequestTakeover has asked for into the data folder of a configuration. It
@@ -64,7 +99,7 @@ func TakeOver(cfg *config.Config) (from string, _ error) {
 		err = errors.Join(entering, err)
 	}
 	if errors.Is(err, disk.ErrInUse) {
-		err = fmt.Errorf("%w. Stop the broker that runs without a configuration", err)
+		err = fmt.Errorf("%w. Stop the broker from before the set-up", err)
 	}
 	if err != nil {
 		return "", fmt.Errorf("take over the data from before the set-up: %w. To begin without "+
@@ -78,8 +113,11 @@ func takeOver(cfg *config.Config, note string, uid int) (from string, _ error) {
 	if err != nil {
 		return "", err
 	}
-	name := strings.TrimSpace(string(text))
-	if !strings.HasPrefix(name, portsPrefix) || filepath.Base(name) != name {
+	name, user, _ := strings.Cut(strings.TrimSpace(string(text)), "\n")
+	if caller, err := strconv.Atoi(user); err == nil && uid == 0 {
+		uid = caller
+	}
+	if !filepath.IsLocal(name) || filepath.Base(name) != name {
 		return "", fmt.Errorf("expected a name such as %s", nameOfPorts(config.DefaultPort))
 	}
 	dir, err := trialOf(uid, name)

@@ -154,11 +154,12 @@ func (i *Installer) requestTakeover(l *layout) error {
 	if !i.HasStore {
 		return nil
 	}
-	isRequested, err := datadir.RequestTakeover(l.data, i.Port)
+	trial := datadir.OwnTrial(i.Port)
+	isRequested, err := trial.RequestTakeover(l.data)
 	if err != nil || !isRequested {
 		return err
 	}
-	return datadir.CopyIfAbsent(filepath.Join(datadir.Trial(i.Port), accountsFile),
+	return datadir.CopyIfAbsent(filepath.Join(trial.Dir, accountsFile),
 		filepath.Join(l.data, accountsFile))
 }
 

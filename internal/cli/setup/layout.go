@@ -104,7 +104,10 @@ func (l *layout) write(a *answers, warnings io.Writer) error {
 		err = os.MkdirAll(l.data, 0o750)
 	}
 	if err == nil && !l.service { // The service has a store of its own.
-		a.takesOver, err = datadir.RequestTakeover(l.data, a.port)
+		trial, isRequested := datadir.FindTrial(l.conf, a.port), false
+		if isRequested, err = trial.RequestTakeover(l.data); isRequested {
+			a.takesOver = trial.Dir
+		}
 	}
 	if err == nil {
 		err = errors.Join(users.Save(), l.writeConfiguration(a, warnings))

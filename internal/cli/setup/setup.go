@@ -26,8 +26,8 @@ type answers struct {
 	port, tlsPort, consolePort  uint16
 	features
 
-	// takesOver says that the first start gets the data of a start without a configuration.
-	takesOver bool
+	// takesOver is the default folder whose data the first start gets, or empty.
+	takesOver string
 }
 
 // Command returns the command "unio init".
@@ -43,7 +43,7 @@ tenants, things, and the private hosts that flows may reach.
 
 If Unio is installed as a package, it sets up the service, and needs root. Otherwise the files go
 into the current directory. It asks before it changes a file. The first start with these files
-takes over what a broker without a configuration has stored on the same port.`,
+takes over what was stored by default with the file that it replaces, or without one on its port.`,
 		Example: `  unio init
   echo secret | unio init --user sensor --dir broker --name mqtt.example.com`,
 		Args: exit.NoArguments,

@@ -7,7 +7,6 @@ import (
 	"runtime"
 	"strings"
 
-	"github.com/uniomq/unio/internal/cli/datadir"
 	"github.com/uniomq/unio/internal/cli/shell"
 	"github.com/uniomq/unio/internal/cli/systemd"
 	"github.com/uniomq/unio/internal/lib/terminal"
@@ -107,8 +106,8 @@ func (l *layout) nextSteps(a *answers) string {
 			`add rule name=Unio dir=in action=allow profile=private,domain program="` +
 			filepath.Join(installation.System().Config, "unio.exe") + "\"\n"
 	}
-	if a.takesOver {
-		notes += "The first start takes over the data in " + datadir.Trial(a.port) + ".\n"
+	if a.takesOver != "" {
+		notes += "The first start takes over the data in " + a.takesOver + ".\n"
 	}
 	if a.tenants {
 		notes += "Add tenants in the console. Their users log in as USER@TENANT.\n"

@@ -71,6 +71,7 @@ func TestAQueueIsNamedHalfwayToLosingMessages(t *testing.T) {
 		mqtt.Connect{Version: mqtt.V311, ClientID: "my logger"})
 	away.Subscribe("t", 1)
 	away.Send(&mqtt.Disconnect{})
+	testenv.Until(t, "it has left", func() bool { return len(d.listed("state", "offline")) == 1 })
 	sensor, payload := d.connect("sensor"), strings.Repeat("x", size)
 	publish := func(n int) {
 		for range n {
