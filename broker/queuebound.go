@@ -82,8 +82,8 @@ type longQueue struct {
 
 	// kept is the weight that the queue keeps even without room. Only the trimmer changes it.
 	kept atomic.Int64
-	// Only the trimmer uses these. trimmedTo is the ordinal of the last delivery that it has passed.
-	// spared counts those that it has kept because they may have left before a crash.
+	// Only the trimmer uses these. trimmedTo is the ordinal of the last delivery that it has
+	// passed. spared counts those that it has kept because they may have left before a crash.
 	trimmedTo uint64
 	spared    int
 }

@@ -243,7 +243,8 @@ func TestAQueueKeepsItsFloorWithoutRoomAndGrowsWhenThereIsSome(t *testing.T) {
 func TestQueuesInMemoryLeaveRoomForOthersAndGiveItBack(t *testing.T) {
 	t.Parallel()
 	const weight, length = 256 + len("t000000"), 4 * floor
-	s := startSite(t, broker.Options{Limits: broker.Limits{QueueMemory: 2 * length * int64(weight)}})
+	limits := broker.Limits{QueueMemory: 2 * length * int64(weight)}
+	s := startSite(t, broker.Options{Limits: limits})
 	for round := range 2 {
 		stalled, dropped := s.subscribe("q", "t", true), s.dropped()
 		s.publish(3 * length)

@@ -17,8 +17,8 @@ import (
 const (
 	// slowAt is the part of max_queued_messages from which a queue is a problem.
 	slowAt = 0.8
-	// watchedFrom is the length from which the growth of a queue is measured. A queue that is bounded
-	// by room is not halfway to its end with fewer messages.
+	// watchedFrom is the length from which the growth of a queue is measured. A queue that is
+	// bounded by room is not halfway to its end with fewer messages.
 	watchedFrom = queueroom.SessionFloor / 4
 	// shortestMeasurement is the least time over which a rate is measured.
 	shortestMeasurement = 5 * time.Second

@@ -87,7 +87,8 @@ func nameOf(cfg *config.Config) string {
 		return nameOfPorts(ports...)
 	}
 	name := nameOfFile(cfg.File())
-	if byPorts := nameOfPorts(ports...); cfg.LocalOnly && byPorts != nameOfPorts(config.DefaultPort) {
+	byPorts := nameOfPorts(ports...)
+	if cfg.LocalOnly && byPorts != nameOfPorts(config.DefaultPort) {
 		name += "-" + byPorts
 	}
 	return name

@@ -58,9 +58,9 @@ type candidate struct {
 	isOwn   bool // It is of the same configuration.
 }
 
-// ListEarlier returns the default folders, except the one that a configuration uses. Its own default
-// comes first, and then the one that was written last. Call it before the process gives up root,
-// who can list those of other users.
+// ListEarlier returns the default folders, except the one that a configuration uses. Its own
+// default comes first, and then the one that was written last. Call it before the process gives up
+// root, who can list those of other users.
 func ListEarlier(cfg *config.Config) (all Earlier) {
 	var dirs []string
 	if dir := os.Getenv(Variable); dir != "" {

@@ -19,8 +19,8 @@ import (
 // new data folder, and the first start with the new configuration moves the data.
 
 // noteName is the name of that note. It has the name of a default folder, and not a path, so that
-// whoever may write it cannot make the broker move other files. A second line may have the id of the
-// user whose folder it is, which counts only in a data folder of root.
+// whoever may write it cannot make the broker move other files. A second line may have the id of
+// the user whose folder it is, which counts only in a data folder of root.
 const noteName = "take-over"
 
 // A Trial is the default folder of a start before the set-up. The zero value stands for none.
@@ -33,8 +33,8 @@ type Trial struct {
 func OwnTrial(port uint16) Trial { return trialNamed(os.Geteuid(), nameOfPorts(port)) }
 
 // FindTrial returns the trial that a set-up takes over: a start with the file that it replaces, or
-// one without a file on its port. Under sudo, those of the caller count too. It prefers one that has
-// data, and then the order given here.
+// one without a file on its port. Under sudo, those of the caller count too. It prefers one that
+// has data, and then the order given here.
 func FindTrial(file string, port uint16) (found Trial) {
 	users := []int{os.Geteuid()}
 	if caller, err := strconv.Atoi(os.Getenv("SUDO_UID")); err == nil && users[0] == 0 {

@@ -287,7 +287,8 @@ func TestAnAbandonedSessionLeavesHalfOfAQuotaToItsTenant(t *testing.T) {
 	s.limit("a", "limit per=tenant stored=300k")
 	s.connect("a", "gone").Subscribe("t", 1)
 	s.leaveSession("gone")
-	publisher, payload := s.connectClean("a", "publisher"), strings.Repeat("x", 100-len("$tenant/a/t"))
+	publisher := s.connectClean("a", "publisher")
+	payload := strings.Repeat("x", 100-len("$tenant/a/t"))
 	session, _ := s.Broker().Session("gone", "$tenant/a/")
 	queued := func() int {
 		q, err := session.Queue()

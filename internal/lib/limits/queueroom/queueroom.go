@@ -7,7 +7,6 @@ import (
 	"math"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 )
 
@@ -79,19 +78,14 @@ func (r Room) Capacity(w store.Waiting) int {
 	return int(min(max(r.Ceiling(w)/(size+int64(r.Medium)), floor, n), math.MaxInt32))
 }
 
-// minSlack is how far a queue of at least this weight may overshoot when no room is left.
+// minSlack is how far a queue may overshoot when no room is left.
 const minSlack = 1 << 20
 
 // Backstop returns the limit at which a store drops new messages after all, because the oldest are
 // not displaced in time. w is the queue within its ceiling. Its overshoot takes at most half of
-// what is free.
+// what is free, or twice minSlack.
 func (r Room) Backstop(w store.Waiting) store.Limit {
-	weight := r.Medium.Weight(w)
-	slack := min(weight, minSlack)
-	if sizes.QueueFloor(SessionFloor) < SessionFloor { // A simulation's bursts are not scaled down.
-		slack = minSlack
-	}
-	spare := max(r.Ceiling(w)-weight, 0) + max(r.Free/4, slack)
+	spare := max(r.Ceiling(w)-r.Medium.Weight(w), 0) + max(r.Free/4, minSlack)
 	return store.Limit{
 		Messages: int(min(int64(w.Messages)+spare/int64(r.Medium)+1, math.MaxInt32)),
 		Bytes:    w.Bytes + spare + 1,
