@@ -33,8 +33,8 @@ type environment struct {
 	ledger   ledger.Ledger
 	// unstoredQueues has the queues of the sessions that are not stored.
 	unstoredQueues queueroom.Pool
-	// longQueues is the sum of longQueue.kept.
-	longQueues atomic.Int64
+	// longQueues has the sum of longQueue.kept, and how many of these are not zero.
+	longQueues struct{ weight, count atomic.Int64 }
 	// restoredAt is when sessions last came from the store: at the start, or with a shard.
 	restoredAt atomic.Pointer[time.Time]
 

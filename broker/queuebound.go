@@ -106,8 +106,9 @@ func (s *subscriber) backstop() *store.Limit {
 
 // A volumeStore is a store on a volume, such as disk.Store.
 type volumeStore interface {
-	// QueueRoom returns how many more bytes queues may take. ok is false if that is not known.
-	QueueRoom() (bytes int64, ok bool)
+	// QueueRoom returns how many more bytes it can take, and how many of them it may need for what
+	// is deleted. ok is false if that is not known.
+	QueueRoom() (free, margin int64, ok bool)
 }
 
 // freeMemory returns how many more bytes the queues in memory may take.
@@ -129,16 +130,12 @@ func (e *environment) unstoredRoom(o *Options, floor store.Limit) queueroom.Room
 // storeRoom returns the room of the store. A store that does not tell gets that of the memory.
 func (e *environment) storeRoom(o *Options) queueroom.Room {
 	if s, ok := e.store.(volumeStore); ok {
-		if free, ok := s.QueueRoom(); ok {
-			return queueroom.Room{Medium: queueroom.Disk, Free: free}
+		if free, margin, ok := s.QueueRoom(); ok {
+			return queueroom.Room{Medium: queueroom.Disk, Free: free, Claimed: margin, Claims: 1}
 		}
 	}
 	return queueroom.Room{Medium: queueroom.Memory, Free: e.freeMemory(o)}
 }
-
-// churnShare is the part of a long queue that does not count as free for the other queues. A disk
-// gives back the room of displaced messages only later, and many queues would leave none for that.
-const churnShare = 4
 
 // roomOf returns the room of a session's queue, which has w. That of a tenant's session is also
 // what the tenant's quota has left, so that the tenant's publishers are not refused for it.
@@ -151,11 +148,11 @@ func (e *environment) roomOf(
 	room := e.storeRoom(o)
 	room.Floor = floor
 	if room.Medium == queueroom.Disk {
-		others := e.longQueues.Load()
-		if long := sub.long.Load(); long != nil {
-			others -= long.kept.Load()
+		room.Claimed += e.longQueues.weight.Load()
+		room.Claims += e.longQueues.count.Load()
+		if long := sub.long.Load(); long != nil && long.kept.Load() > 0 {
+			room.Claimed, room.Claims = room.Claimed-long.kept.Load(), max(room.Claims-1, 1)
 		}
-		room.Free -= others / churnShare
 	}
 	if q := o.quotaOf(sub); q != nil && w.Bytes > 0 {
 		// A quota counts only the sizes of messages, and tells only whether so many bytes fit.
@@ -163,7 +160,11 @@ func (e *environment) roomOf(
 		units := sort.Search(int(min(max(room.Free, 0)/unit, math.MaxInt32)),
 			func(n int) bool { return !q.Fits(Demand{Queued: int64(n+1) * unit}) })
 		weightPerByte := float64(room.Medium.Weight(w)) / float64(w.Bytes)
-		room.Free = min(room.Free, int64(float64(units)*unit*weightPerByte))
+		ofQuota := queueroom.Room{Medium: room.Medium, Floor: floor}
+		ofQuota.Free = int64(float64(units) * unit * weightPerByte)
+		if ofQuota.Ceiling(w) < room.Ceiling(w) {
+			return ofQuota
+		}
 	}
 	return room
 }
@@ -220,6 +221,9 @@ type QueueRoom struct {
 	// Capacity is how many messages the queue holds before it drops any, if those to come are as
 	// large as those that it has. It is 0 if the room does not bound the queue.
 	Capacity int
+	// FillsDisk says that the disk, or the quota of a tenant, is full before the queue has reached
+	// its floor. The broker then refuses messages, and Capacity is how many fit until then.
+	FillsDisk bool
 	// Absence is for how long the client has been away, if the session has no expiry of its own.
 	// After 30 days the queue stops growing.
 	Absence time.Duration
@@ -236,7 +240,7 @@ func (s Session) QueueRoom(w store.Waiting) QueueRoom {
 	if room.Absence >= queueroom.AbandonedAfter {
 		room.Capacity = max(w.Messages, bound.floor.Messages)
 	} else {
-		room.Capacity = s.b.roomOf(s.sub, o, bound.floor, w).Capacity(w)
+		room.Capacity, room.FillsDisk = s.b.roomOf(s.sub, o, bound.floor, w).Capacity(w)
 	}
 	return room
 }

@@ -158,7 +158,9 @@ func (t *trimmer) check(sub *subscriber, committed *sync.WaitGroup) {
 
 // keep sets the weight that a queue keeps even without room.
 func (t *trimmer) keep(long *longQueue, weight int64) {
-	t.longQueues.Add(weight - long.kept.Swap(weight))
+	before := long.kept.Swap(weight)
+	t.longQueues.weight.Add(weight - before)
+	t.longQueues.count.Add(min(weight, 1) - min(before, 1))
 }
 
 // forget notes that the queue of a session is not above its floor.

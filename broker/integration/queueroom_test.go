@@ -26,7 +26,7 @@ type smallVolume struct {
 	free atomic.Int64
 }
 
-func (v *smallVolume) QueueRoom() (int64, bool) { return v.free.Load(), true }
+func (v *smallVolume) QueueRoom() (_, _ int64, _ bool) { return v.free.Load(), 0, true }
 
 func openVolume(t *testing.T, dir string, free int64) *smallVolume {
 	t.Helper()

@@ -126,7 +126,9 @@ func (s *Store) commitAll() {
 		s.machine.cache.stored()
 		if unchecked += g.size; unchecked > int(s.o.Reserve/8) {
 			unchecked = 0
-			s.space.check()
+			if s.space.check(); s.space.isTight() {
+				s.reclaimer.surveyAgain()
+			}
 		}
 		if g.garbage {
 			s.cleaner.wake()

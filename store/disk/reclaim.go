@@ -109,10 +109,23 @@ func (rc *reclaimer) minGain() int64 { return int64(min(rc.reserve/64, 1<<20)) }
 // wakeIfDue wakes run when a deletion has ended that may be worth a compaction. One goroutine calls
 // it, once a second.
 func (rc *reclaimer) wakeIfDue() {
-	shrunk := rc.shrunk.total()
-	if !rc.trigger.isDue(shrunk, rc.isFull()) || shrunk < rc.minGain() && rc.isSurveyed.Load() {
-		return
+	shrunk, isFull := rc.shrunk.total(), rc.isFull()
+	if isFull && !rc.trigger.wasFull {
+		rc.isSurveyed.Store(false)
 	}
+	if rc.trigger.isDue(shrunk, isFull) && (shrunk >= rc.minGain() || !rc.isSurveyed.Load()) {
+		rc.wake()
+	}
+}
+
+// surveyAgain is for a store that is nearly full. Its shrinkage does not show the deleted data that
+// new data has replaced, as in a queue that displaces its oldest messages.
+func (rc *reclaimer) surveyAgain() {
+	rc.isSurveyed.Store(false)
+	rc.wake()
+}
+
+func (rc *reclaimer) wake() {
 	select {
 	case rc.due <- struct{}{}:
 	default:

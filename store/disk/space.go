@@ -101,6 +101,8 @@ type spaceMonitor struct {
 
 	full atomic.Bool
 	free atomic.Uint64 // The volume had so many bytes free at the last check.
+	// lasting is the result of lastingFree then.
+	lasting atomic.Uint64
 }
 
 // check compares the free space with the reserve. The store is full when less than the reserve
@@ -111,10 +113,12 @@ func (m *spaceMonitor) check() {
 	if v == (volume{}) {
 		return // if the disk is full, a write will fail
 	}
+	lasting := m.lastingFree(v)
+	m.lasting.Store(lasting)
 	m.free.Store(v.free)
 	full := m.full.Load()
 	switch {
-	case !full && v.free < m.reserve && m.lastingFree(v) < m.reserve:
+	case !full && lasting < m.reserve:
 		m.full.Store(true)
 		m.log.Error(fmt.Sprintf("store: %s: the disk is full: %v. New sessions, and messages that "+
 			"must be stored, are refused until %s are free.",
@@ -129,7 +133,7 @@ func (m *spaceMonitor) check() {
 // lastingFree returns what a volume has free when the running compaction has ended. The reserve is
 // there for compactions, so one does not make the store full, unless it takes most of the reserve.
 func (m *spaceMonitor) lastingFree(v volume) uint64 {
-	if m.borrowed == nil {
+	if m.borrowed == nil || v.free > 3*m.reserve { // With so much room it is not worth asking.
 		return v.free
 	}
 	borrowed := min(m.borrowed(), m.reserve/2)
@@ -150,13 +154,15 @@ func (s *Store) Space() (free, reserve uint64, ok bool) {
 	return free, s.o.Reserve, free > 0 || s.space.full.Load()
 }
 
-// QueueRoom returns how many more bytes queues may take beyond their floors. It leaves a margin
-// above the reserve, so that queues do not make the store full while it rewrites its tables. ok is
-// false if the volume does not tell.
-func (s *Store) QueueRoom() (bytes int64, ok bool) {
-	free, _, ok := s.Space()
-	return int64(free) - int64(s.space.enough()), ok
+// QueueRoom returns how many bytes are free above the reserve, and how many of them the store may
+// need for what is deleted. ok is false if the volume does not tell.
+func (s *Store) QueueRoom() (free, margin int64, ok bool) {
+	_, reserve, ok := s.Space()
+	return int64(s.space.lasting.Load()) - int64(reserve), int64(s.space.enough() - reserve), ok
 }
+
+// isTight reports whether the room of deleted data is needed soon.
+func (m *spaceMonitor) isTight() bool { return m.free.Load() > 0 && m.lasting.Load() < m.enough() }
 
 // enough returns the free space with which a full store has room again.
 func (m *spaceMonitor) enough() uint64 { return m.reserve + m.reserve/4 }

@@ -9,7 +9,7 @@ import (
 )
 
 // The shrinkage is only in memory. So what was deleted just before a stop is found by a survey,
-// which reads all keys once.
+// which reads all keys once. So is what new data has replaced, when the store is nearly full.
 
 const (
 	// surveyDelay leaves the disk to the clients that connect after a start. Pebble also has its

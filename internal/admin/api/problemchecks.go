@@ -76,7 +76,7 @@ func (o *Operations) newProblemChecks(a *admin.API) *problemChecks {
 		node:    newCheck("node", 10*time.Second, ofNode),
 		events:  newCheck("events", 10*time.Second, ofEvents),
 		outages: newCheck("outages", 10*time.Second, o.list.missingClients),
-		queues:  newCheck("queues", 30*time.Second, ofQueues),
+		queues:  newCheck("queues", 10*time.Second, ofQueues),
 		cluster: newCheck("cluster", 30*time.Second, o.ofCluster),
 	}
 	checks.cluster.asksNodes, checks.outages.asksNodes = true, true

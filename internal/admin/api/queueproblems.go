@@ -20,6 +20,8 @@ const (
 	// watchedFrom is the length from which the growth of a queue is measured. A queue that is
 	// bounded by room is not halfway to its end with fewer messages.
 	watchedFrom = queueroom.SessionFloor / 4
+	// watchedBytes is the size from which a shorter queue is watched, because it may fill a disk.
+	watchedBytes = 1 << 20
 	// shortestMeasurement is the least time over which a rate is measured.
 	shortestMeasurement = 5 * time.Second
 	day                 = 24 * time.Hour
@@ -79,7 +81,8 @@ func (w *queueWatch) problems(ctx context.Context, most, window int) ([]Finding,
 	for s := range ahead(w.broker.Sessions()) {
 		q, err := s.Queue()
 		isSlow := most > 0 && q.Messages > int(slowAt*float64(most)) && !part.IsMailbox(s)
-		if err != nil || !isSlow && q.Messages < watchedFrom || isLog(s.ID()) || !view.has(s) {
+		isShort := q.Messages < watchedFrom && q.Bytes < watchedBytes
+		if err != nil || !isSlow && isShort || isLog(s.ID()) || !view.has(s) {
 			continue
 		}
 		if err := ctx.Err(); err != nil {
@@ -137,12 +140,16 @@ func ofRoom(s broker.Session, q broker.Queue, rate float64) (_ Finding, isProble
 		f.Subject = "abandoned"
 		f.Text = fmt.Sprintf("the client has been away for %s, so its queue of %d messages takes "+
 			"no more", about(room.Absence), q.Messages)
+	case room.FillsDisk && 2*q.Messages >= room.Capacity:
+		f.Text = fmt.Sprintf("%d messages are queued, and the disk or the quota has room for about %d",
+			q.Messages, room.Capacity) +
+			forecast("makes the broker refuse messages", room.Capacity-q.Messages, rate)
 	case q.Messages >= room.Capacity-room.Capacity/100:
 		f.Text = fmt.Sprintf("its queue of %d messages holds more than the room that is still "+
 			"free, so it does not grow, and loses a message for each new one", q.Messages)
 	case 2*q.Messages >= room.Capacity:
 		f.Text = fmt.Sprintf("%d messages are queued, and there is room for about %d", q.Messages,
-			room.Capacity) + forecast(room.Capacity-q.Messages, rate)
+			room.Capacity) + forecast("begins to lose messages", room.Capacity-q.Messages, rate)
 	case isLong && room.Absence >= day:
 		f.Subject, f.Important = "away", untilAbandoned <= queueroom.AbandonedAfter/2
 		if f.Important {
@@ -157,8 +164,8 @@ func ofRoom(s broker.Session, q broker.Queue, rate float64) (_ Finding, isProble
 	return f, true
 }
 
-// forecast says when a queue that has room for so many more messages begins to lose some.
-func forecast(left int, rate float64) string {
+// forecast says when a queue that has room for so many more messages has a consequence.
+func forecast(consequence string, left int, rate float64) string {
 	if rate <= 0 {
 		return ". The queue does not grow at present"
 	}
@@ -168,8 +175,8 @@ func forecast(left int, rate float64) string {
 	if rate < 1 {
 		count, unit = max(rate*time.Hour.Seconds(), 1), "an hour"
 	}
-	return fmt.Sprintf(". The queue grows by %.0f %s, and begins to lose messages in about %s",
-		count, unit, about(timeLeft))
+	return fmt.Sprintf(". The queue grows by %.0f %s, and %s in about %s", count, unit, consequence,
+		about(timeLeft))
 }
 
 // remedy says what to do about the long queue of a session.

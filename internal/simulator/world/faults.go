@@ -37,7 +37,7 @@ func (w *world) disturb(s plan.Step) {
 
 // shortenRoom begins a plan.LittleRoom.
 func (w *world) shortenRoom(s plan.Step) {
-	const margin = 80 << 20 // Queues leave this free: the default reserve, and a quarter more.
+	const margin = 64 << 20 // Queues leave this free: it is the default reserve.
 	site, now, length := w.nodes[s.Node].site, w.now(), time.Duration(s.For)
 	for _, n := range w.nodes {
 		if n.site == site {

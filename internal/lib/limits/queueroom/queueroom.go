@@ -44,14 +44,19 @@ type Room struct {
 	Floor store.Limit
 	// Free is how many bytes are left beside all queues.
 	Free int64
+	// Claimed is the part of Free that others may need without growing, because a disk gives back
+	// the room of displaced messages only later. Claims is how many claim it. Each one counts with
+	// no more than this queue's own weight, so that a short queue finds room beside long ones.
+	Claimed, Claims int64
 	// Most is the greatest weight of this queue. Zero means that only Free counts.
 	Most int64
 }
 
 // Ceiling returns the weight at which a queue stops growing. Each byte that it gains is one less
-// that is free, so that is halfway between the two.
+// that is free, so without claims that is halfway between the two.
 func (r Room) Ceiling(w store.Waiting) int64 {
-	ceiling := (r.Medium.Weight(w) + max(r.Free, 0)) / 2
+	room := r.Medium.Weight(w) + max(r.Free, 0)
+	ceiling := max((room-r.Claimed)/2, room/(2+r.Claims))
 	if r.Most > 0 {
 		return min(ceiling, r.Most)
 	}
@@ -64,18 +69,22 @@ func (r Room) Overflows(w store.Waiting, weight int64) bool {
 }
 
 // Capacity returns how many messages a queue holds before it displaces any, if those to come are as
-// large as those that it has.
-func (r Room) Capacity(w store.Waiting) int {
+// large as those that it has. fillsDisk says that the disk is full before the queue has reached its
+// floor. Then the capacity is what the disk holds.
+func (r Room) Capacity(w store.Waiting) (capacity int, fillsDisk bool) {
 	n := int64(max(w.Messages, 1))
 	size := max(w.Bytes/n, 1)
-	floor := int64(math.MaxInt32)
+	weight, floor := size+int64(r.Medium), int64(math.MaxInt32)
 	if r.Floor.Messages > 0 {
 		floor = int64(r.Floor.Messages)
 	}
 	if r.Floor.Bytes > 0 {
 		floor = min(floor, r.Floor.Bytes/size)
 	}
-	return int(min(max(r.Ceiling(w)/(size+int64(r.Medium)), floor, n), math.MaxInt32))
+	if fits := n + max(r.Free, 0)/weight; r.Medium == Disk && fits < floor {
+		return int(fits), true
+	}
+	return int(min(max(r.Ceiling(w)/weight, floor, n), math.MaxInt32)), false
 }
 
 // minSlack is how far a queue may overshoot when no room is left.

@@ -15,9 +15,8 @@ func TestQueuesThatGrowInTurnEachTakeHalfOfWhatIsLeft(t *testing.T) {
 		for !room.Overflows(With(w, size), room.Ceiling(w)) {
 			w, room.Free = With(w, size), room.Free-1000
 		}
-		if w.Messages != want || room.Capacity(w) != want {
-			t.Errorf("a queue has %d messages, and room for %d; want %d", w.Messages,
-				room.Capacity(w), want)
+		if capacity, _ := room.Capacity(w); w.Messages != want || capacity != want {
+			t.Errorf("%d messages, and room for %d; want %d", w.Messages, capacity, want)
 		}
 	}
 }
@@ -30,5 +29,29 @@ func TestTheOvershootOfAQueueLeavesHalfOfTheFreeRoom(t *testing.T) {
 	overshoot := Disk.Weight(store.Waiting(limit)) - Disk.Weight(w)
 	if overshoot < room.Free/4 || overshoot > room.Free/2+2*int64(Disk) {
 		t.Errorf("the queue may overshoot by %d of %d free bytes", overshoot, room.Free)
+	}
+}
+
+func TestQueuesThatGrowTogetherLeaveHalfOfTheRoomAndAShareForTheNext(t *testing.T) {
+	t.Parallel()
+	const queues, all = 30, 60_000_000
+	var each int64
+	roomOf := func(others int64) Room {
+		return Room{Medium: Disk, Free: all - queues*each, Claimed: others * each, Claims: others}
+	}
+	for each < roomOf(queues-1).Ceiling(store.Waiting{Bytes: each}) {
+		each += 1000
+	}
+	next := roomOf(queues).Ceiling(store.Waiting{})
+	if queues*each > all/2 || queues*each < all*49/100 || next < each*9/10 {
+		t.Errorf("each queue has %d bytes, and the next has room for %d", each, next)
+	}
+}
+
+func TestAFloorThatIsLargerThanTheDiskFillsIt(t *testing.T) {
+	t.Parallel()
+	room := Room{Medium: Disk, Floor: StoredFloor, Free: 9 * 1064}
+	if n, fills := room.Capacity(store.Waiting{Messages: 1, Bytes: 1000}); n != 10 || !fills {
+		t.Errorf("got %d, %t", n, fills)
 	}
 }
