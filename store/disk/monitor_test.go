@@ -44,7 +44,8 @@ func TestACompactionMayBorrowHalfOfTheReserve(t *testing.T) {
 			fs: &volumeFS{free: c.free}, reserve: 100, log: slog.New(slog.DiscardHandler),
 			borrowed: func() uint64 { return c.borrowed },
 		}
-		if m.check(); m.full.Load() != c.full {
+		m.check()
+		if m.full.Load() != c.full {
 			t.Errorf("%+v: full is %t", c, m.full.Load())
 		}
 	}

@@ -63,7 +63,7 @@ func TestAClientThatAcknowledgesInBatchesIsToldOfItsWindow(t *testing.T) {
 }
 
 func TestAQueueIsNamedHalfwayToLosingMessages(t *testing.T) {
-	t.Parallel()
+	t.Setenv("UNIO_TEST_NOT_PARALLEL", "1") // memory_limit would count all parallel tests.
 	// The room is an eighth of the memory, and one queue gets half of that: 2,000 such messages.
 	const size = 32_000
 	d := start(t, func(c *config.Config) { c.MemoryLimit = 2000 * 16 * (256 + 1 + size) })
@@ -75,7 +75,9 @@ func TestAQueueIsNamedHalfwayToLosingMessages(t *testing.T) {
 	sensor, payload := d.connect("sensor"), strings.Repeat("x", size)
 	publish := func(n int) {
 		for range n {
-			sensor.Publish("t", payload, 1)
+			if code := sensor.Publish("t", payload, 1); code.Failed() {
+				t.Fatalf("a message is refused with %v", code)
+			}
 		}
 	}
 	publish(900)

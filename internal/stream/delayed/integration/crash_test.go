@@ -173,7 +173,8 @@ func TestANodeWithoutTheLogKeepsToTheLimit(t *testing.T) {
 		if pub.PublishPacket(message("$delayed/2000/"+topic, "x", topic)).Failed() {
 			break
 		}
-		if want = append(want, topic+"=x"); n > 10 {
+		want = append(want, topic+"=x")
+		if n > 10 {
 			t.Fatal("new keys have no limit")
 		}
 	}
