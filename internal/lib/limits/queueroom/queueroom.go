@@ -130,3 +130,7 @@ func lower[T int | int64](a, b T) T {
 	}
 	return min(a, b)
 }
+
+// TODO: Let long queues give way, down to their floors, when the floors of later queues need the
+// room. On 100 MB, eight sessions that are abandoned in turn with messages of 2 kB fill the store,
+// although their floors alone would fit. A queue must still not shrink for another program.
