@@ -95,9 +95,12 @@ func (h *host) leaveData() {
 	}
 	door, _ := h.dial(mqtt.Connect{ClientID: "door", CleanStart: true})
 	for i := range 3 {
-		door.PublishPacket(mqtt.Publish{
+		code := door.PublishPacket(mqtt.Publish{
 			Topic: []byte("door"), Payload: []byte(strconv.Itoa(i)), QoS: 1, Retain: true,
 		})
+		if code.Failed() {
+			h.t.Fatalf("message %d is refused with %v", i, code)
+		}
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -21,7 +22,9 @@ func TestQueuesOfAbsentClientsAreAddedUp(t *testing.T) {
 		}
 		pub := x.connect(mqtt.Connect{CleanStart: true})
 		pub.publish("t", "12345", 1)
-		const most = 1000 // the default of max_queued_messages
+		// Without room, a queue is full at its floor.
+		const most = 1000
+		x.b.Reconfigure(broker.Options{Limits: broker.Limits{QueueMemory: 1}})
 		for range most * 8 / 10 {
 			pub.publish("full/1", "", 1)
 			synctest.Wait()

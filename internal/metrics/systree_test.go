@@ -265,6 +265,7 @@ func TestRetainedMessagesAreCounted(t *testing.T) {
 // TestDroppedMessagesAreCounted fills the queue of a disconnected client.
 func TestDroppedMessagesAreCounted(t *testing.T) {
 	inBubble(t, interval, func(x *bench) {
+		x.b.Reconfigure(broker.Options{Limits: broker.Limits{MaxQueuedMessages: 1000}})
 		away := mqtt.Connect{ClientID: "away"}
 		away.Properties.SetSessionExpiry(3600)
 		c := x.connect(away)

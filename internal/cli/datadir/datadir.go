@@ -110,11 +110,11 @@ func nameOfFile(file string) string {
 const portsPrefix = "port"
 
 func nameOfPorts(ports ...uint16) string {
-	name := portsPrefix
+	words := []string{portsPrefix}
 	for _, port := range slices.Compact(slices.Sorted(slices.Values(ports))) {
-		name += "-" + strconv.Itoa(int(port))
+		words = append(words, strconv.Itoa(int(port)))
 	}
-	return name
+	return strings.Join(words, "-")
 }
 
 // Create makes the folder for the user that the broker will be, who is nil for that of the process.

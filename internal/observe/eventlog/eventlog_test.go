@@ -392,6 +392,7 @@ func TestTheJournalKeepsItsFormat(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		cfg := newConfig(t)
+		cfg.MaxQueuedMessages = 1000
 		r := start(t, cfg)
 		device := client("door")
 		device.Tenant = &broker.Tenant{Name: "acme", Proven: true}

@@ -49,6 +49,7 @@ func known(option string) bool {
 func TestReasonsOfErrors(t *testing.T) {
 	t.Parallel()
 	cfg := config.Default()
+	cfg.MaxQueuedMessages = 1000
 	cfg.MemoryLimit = 1000
 	f := New(cfg)
 	limited := func(option, limit string, err error) error {
@@ -113,7 +114,9 @@ func TestTheMoveOfASessionIsNotPutDownToAnOperatorAlone(t *testing.T) {
 
 func TestTheDropOfATenantNamesItsLimit(t *testing.T) {
 	t.Parallel()
-	find := New(config.Default())
+	cfg := config.Default()
+	cfg.MaxQueuedMessages = 1000
+	find := New(cfg)
 	tenant, why := find.Dropped("c", broker.DropQueueFull, "$tenant/acme/t")
 	if tenant.Name != "acme" || !strings.Contains(why.Text, "stored") {
 		t.Errorf("%+v, %+v", tenant, why)

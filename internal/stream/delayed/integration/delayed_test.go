@@ -144,7 +144,9 @@ func TestAnOldClientKeepsAMessageBeyondTheLimitUntilThereIsRoom(t *testing.T) {
 			_, err := old.TryReceive()
 			return err != nil
 		})
-		s.connect(0, login).PublishPacket(*second)
+		if code := s.connect(0, login).PublishPacket(*second); code.Failed() {
+			t.Fatalf("the repeated message is refused with %v", code)
+		}
 		waiting(t, s.Admin, "b=second")
 		s.do("DELETE", "/delayed/"+listOf(t, s.Admin, nil).Items[0].ID, nil)
 		testenv.Until(t, "there is room", func() bool {
