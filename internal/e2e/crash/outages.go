@@ -14,7 +14,7 @@ var outages = []kind{
 	{powerLoss, (*fleet).losePower},
 	{"a machine is back without data", (*fleet).wipe},
 	{twoLost, (*fleet).killTwo},
-	{"a queue overflows", (*fleet).overflow},
+	{"a queue outgrows its floor", (*fleet).outgrowFloor},
 }
 
 // Kinds of trouble that not every fleet can have.
@@ -70,12 +70,12 @@ func (f *fleet) killTwo() error {
 	return f.boot(victims...)
 }
 
-// flood is how many messages overflow publishes: more than the default of max_queued_messages.
+// flood is how many messages outgrowFloor publishes.
 const flood = 1200
 
-// overflow sends more to a session than its queue takes. Each message must come, or be counted.
-func (f *fleet) overflow() error {
-	before, id := f.countDrops(), fmt.Sprint("flooded", f.random.Uint64())
+// outgrowFloor sends more to a session than the floor of its queue. Each message must come.
+func (f *fleet) outgrowFloor() error {
+	id := fmt.Sprint("flooded", f.random.Uint64())
 	s := &inbox{id: id, filter: "flood/" + id}
 	err := retry(func() error { return s.visit(f.w, func() bool { return true }) })
 	if err != nil {
@@ -86,12 +86,8 @@ func (f *fleet) overflow() error {
 		return err
 	}
 	missing := func() int { return flood - len(s.got) }
-	dropped := f.countDrops() - before
-	err = retry(func() error { return s.visit(f.w, func() bool { return missing() <= dropped }) })
+	err = retry(func() error { return s.visit(f.w, func() bool { return missing() == 0 }) })
 	f.r.miss(missing(), "%s: %d messages are %s", id, missing(), lost)
-	if err == nil && dropped == 0 {
-		err = errors.New("the queue has no limit")
-	}
 	return err
 }
 
