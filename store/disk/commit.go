@@ -126,8 +126,9 @@ func (s *Store) commitAll() {
 		s.machine.cache.stored()
 		if unchecked += g.size; unchecked > int(s.o.Reserve/8) {
 			unchecked = 0
-			if s.space.check(); s.space.isTight() {
-				s.reclaimer.surveyAgain()
+			s.space.check()
+			if s.space.isTight() {
+				s.reclaimer.needsRoom.Store(true)
 			}
 		}
 		if g.garbage {

@@ -101,6 +101,9 @@ type reclaimer struct {
 	trigger    reclaimTrigger // Only wakeIfDue uses it.
 	due        chan struct{}  // It wakes run.
 	isSurveyed atomic.Bool    // The shrinkage includes what was deleted before the start.
+	// needsRoom asks for another survey, because the store is nearly full. The shrinkage does not
+	// show deleted data that new data has replaced, as in a queue that displaces its oldest.
+	needsRoom atomic.Bool
 }
 
 // minGain returns the least number of bytes for which a compaction is started.
@@ -111,21 +114,17 @@ func (rc *reclaimer) minGain() int64 { return int64(min(rc.reserve/64, 1<<20)) }
 func (rc *reclaimer) wakeIfDue() {
 	shrunk, isFull := rc.shrunk.total(), rc.isFull()
 	if isFull && !rc.trigger.wasFull {
+		rc.needsRoom.Store(true)
+	}
+	isDue := rc.trigger.isDue(shrunk, isFull)
+	// A compaction in the middle of a deletion would rewrite what is about to go.
+	if rc.trigger.waited == 0 && rc.needsRoom.Swap(false) {
 		rc.isSurveyed.Store(false)
+		isDue = true
 	}
-	if rc.trigger.isDue(shrunk, isFull) && (shrunk >= rc.minGain() || !rc.isSurveyed.Load()) {
-		rc.wake()
+	if !isDue || shrunk < rc.minGain() && rc.isSurveyed.Load() {
+		return
 	}
-}
-
-// surveyAgain is for a store that is nearly full. Its shrinkage does not show the deleted data that
-// new data has replaced, as in a queue that displaces its oldest messages.
-func (rc *reclaimer) surveyAgain() {
-	rc.isSurveyed.Store(false)
-	rc.wake()
-}
-
-func (rc *reclaimer) wake() {
 	select {
 	case rc.due <- struct{}{}:
 	default:

@@ -121,12 +121,14 @@ func (r *reader) action(f *Flow, name string, options toml.Primitive) *Action {
 		t.Wrong("workers", "expected a number from 1 to %d", maxWorkers)
 	}
 	if o.MaxQueued != nil {
-		if a.MaxQueued = *o.MaxQueued; a.MaxQueued < 1 {
+		a.MaxQueued = *o.MaxQueued
+		if a.MaxQueued < 1 {
 			t.Wrong("max_queued_messages", "expected a number from 1")
 		}
 	}
 	if o.MaxBytes != nil {
-		if a.MaxBytes = int64(*o.MaxBytes); a.MaxBytes < 1 {
+		a.MaxBytes = int64(*o.MaxBytes)
+		if a.MaxBytes < 1 {
 			t.Wrong("max_queued_bytes", "expected a number from 1")
 		}
 	}
