@@ -70,7 +70,9 @@ ${options.replaceAll('FOLDER', b.folder)}
 
   /** @param {string[]} args @param {Record<string, string>} env */
   async run(args = ['-c', this.configuration], env = {}) {
-    this.process = spawn(program, args, { env: { ...process.env, RUNTIME_DIRECTORY: this.folder, STATE_DIRECTORY: this.folder, ...env } })
+    this.process = spawn(program, args, {
+      env: { ...process.env, RUNTIME_DIRECTORY: this.folder, STATE_DIRECTORY: this.folder, ...env },
+    })
     for (const from of [this.process.stdout, this.process.stderr]) {
       from.on('data', (part) => {
         this.output = (this.output + part).slice(-100_000)

@@ -38,7 +38,13 @@ async function look(name) {
  */
 function start(command) {
   output = ''
-  const env = { PATH: `${home}:${process.env.PATH}`, HOME: home, XDG_RUNTIME_DIR: home, RUNTIME_DIRECTORY: home, STATE_DIRECTORY: join(home, 'state') }
+  const env = {
+    PATH: `${home}:${process.env.PATH}`,
+    HOME: home,
+    XDG_RUNTIME_DIR: home,
+    RUNTIME_DIRECTORY: home,
+    STATE_DIRECTORY: join(home, 'state'),
+  }
   const user = process.env.UNIO_NAMESPACE === 'of root' ? { uid: nobody, gid: nobody } : {}
   terminal = spawn('script', ['-qefc', 'exec ' + command, '/dev/null'], { cwd: folder, env, ...user })
   terminal.stdout.on('data', (part) => (output += part))
