@@ -102,14 +102,14 @@ test('the page of a slow subscriber begins with the diagnosis', async () => {
   const page = await openPage(browser)
   await login(page, broker)
   const camera = await broker.connect('camera')
-  for (const [qos, diagnosis] of [
-    [0, 'further QoS 0 messages are dropped'],
-    [1, 'This queue holds at most 1,000 messages'],
+  for (const [qos, frames, diagnosis] of [
+    [0, 2500, 'further QoS 0 messages are dropped'],
+    [1, 6000, 'This queue has room for about'], // A clean session has 64 MiB.
   ]) {
     const viewer = await broker.connect(`viewer-${qos}`)
     await viewer.subscribeAsync(`frames/${qos}`, { qos })
     viewer.stream.unpipe().pause()
-    for (let i = 0; i < 2500; i++) {
+    for (let i = 0; i < frames; i++) {
       await camera.publishAsync(`frames/${qos}`, Buffer.alloc(10_000), { qos })
     }
     await page.goto(`${broker.url}#/clients/client?id=viewer-${qos}`)

@@ -28,7 +28,7 @@ test('a page of the console leads to its manual, whose search finds an option', 
   await manual.keyboard.press('Enter')
   await manual.locator('article a').first().click()
   await manual.waitForURL('**/manual/unio.conf.md#max_queued_messages')
-  assert.match(await manual.locator('h4:target + p + p').innerText(), /Default: 1000/)
+  assert.match(await manual.locator('h4:target + p').innerText(), /while there is room/)
   await page.context().close()
 })
 
