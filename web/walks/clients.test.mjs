@@ -106,7 +106,7 @@ test('the page of a slow subscriber begins with the diagnosis', async () => {
     [0, 2500, 'further QoS 0 messages are dropped'],
     [1, 6000, 'This queue has room for about'], // A clean session has 64 MiB.
   ]) {
-    const viewer = await broker.connect(`viewer-${qos}`)
+    const viewer = await broker.connect(`viewer-${qos}`, { properties: {} })
     await viewer.subscribeAsync(`frames/${qos}`, { qos })
     viewer.stream.unpipe().pause()
     for (let i = 0; i < frames; i++) {
