@@ -24,8 +24,14 @@ type Slow struct {
 }
 
 // NewSlow returns a slow version of s. Each operation begins after the time that delay returns.
+// One goroutine at a time calls delay, so it may draw from a seeded generator.
 func NewSlow(s store.Store, delay func() time.Duration) *Slow {
-	d := &Slow{Store: s, delay: delay, done: make(chan struct{})}
+	d := &Slow{Store: s, done: make(chan struct{})}
+	d.delay = func() time.Duration {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		return delay()
+	}
 	d.more.L = &d.mu
 	return d
 }
