@@ -58,6 +58,7 @@ func (t *trimmer) take() map[*subscriber]bool {
 // addSlack raises the limit of the delivery that was staged last, for a client with DropOldest.
 func (bt *batch) addSlack(sub *subscriber) {
 	cmd := &bt.commit.tx.Commands[bt.commands()-1]
+	// TODO: Call headroom.Widen, which adds to a limit in the same way.
 	l := cmd.Limit
 	if l.Messages > 0 {
 		l.Messages += min(slackMessages, math.MaxInt-l.Messages)
