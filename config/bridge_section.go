@@ -25,13 +25,18 @@ var presets = map[string]map[string]string{
 		"notifications_local_only": "true", "try_private": "false",
 		"bridge_max_payload_size": "131072", "bridge_max_message_rate": "90",
 		"bridge_max_topic_length": "256", "bridge_max_topic_levels": "8",
+		"bridge_protocol_version": "mqttv311",
 	},
 	"azure": {
 		"bridge_attempt_unsubscribe": "false", "notifications_local_only": "true",
 		"try_private": "false", "bridge_max_packet_size": "262144", "bridge_max_message_rate": "90",
+		"bridge_protocol_version": "mqttv311",
 	},
-	"emqx":   {"notifications_local_only": "true"},
-	"hivemq": {"notifications_local_only": "true", "try_private": "false"},
+	"emqx": {"notifications_local_only": "true", "bridge_protocol_version": "mqttv311"},
+	"hivemq": {
+		"notifications_local_only": "true", "try_private": "false",
+		"bridge_protocol_version": "mqttv311",
+	},
 }
 
 // withoutQoS2 are the services that close the connection at a message with QoS 2, by their presets.
@@ -84,6 +89,9 @@ func (p *parser) finishBridges() {
 		}
 		p.bridge = b
 		p.usePreset()
+		if b.Version == 0 {
+			b.Version, b.NegotiatesVersion = 5, true
+		}
 		b.LocalCleanSession = choose(b.CleanSession, b.localClean)
 		b.ReceiveMaximum = cmp.Or(b.ReceiveMaximum, p.cfg.MaxInflightMessages, math.MaxUint16)
 		p.nameClient()
@@ -180,7 +188,7 @@ func (p *parser) checkBridgePasswords() {
 		}
 	}
 	for _, option := range []string{"remote_password", "remote_password_file"} {
-		if b.lines[option] && b.RemoteUsername == "" && b.Version < 5 {
+		if b.lines[option] && b.RemoteUsername == "" && (b.Version < 5 || b.NegotiatesVersion) {
 			p.failBridge(option, expected(
 				"remote_username as well: before 5.0 there is no password without a username"))
 		}

@@ -30,15 +30,15 @@ func withoutHost(t *testing.T, text string) string {
 	return strings.ReplaceAll(text, host+".", "HOST.")
 }
 
-func TestABridgeHasTheDefaultsOfMosquitto(t *testing.T) {
+func TestTheDefaultsOfABridge(t *testing.T) {
 	host, err := os.Hostname()
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := config.Bridge{
 		Name: "x", Addresses: []config.BridgeAddress{{Host: "h", Port: 1883}},
-		Topics:        []config.BridgeTopic{{Pattern: "a", Out: true}},
-		WebSocketPath: "/mqtt", Version: 4, TryPrivate: true,
+		Topics:        []config.BridgeTopic{{Pattern: "a", Out: true, QoS: 1}},
+		WebSocketPath: "/mqtt", Version: 5, NegotiatesVersion: true, TryPrivate: true,
 		RemoteClientID: host + ".x", LocalClientID: "local." + host + ".x",
 		IdleTimeout: time.Minute, Threshold: 10, KeepAlive: 60,
 		Restart:       config.BridgeRestart{Base: 5 * time.Second, Cap: 30 * time.Second},
@@ -76,12 +76,35 @@ func TestBridgesGiveTheirGoldenConfiguration(t *testing.T) {
 	}
 }
 
-// The host name is in the default client id, so the machines of a cluster would have other ones.
+func TestOnlyAnOmittedQoSIs1(t *testing.T) {
+	for line, want := range map[string]byte{
+		"a": 1, "a out": 1, "a in": 1, "a both # note": 1, "a out 0": 0, "a in 0": 0, "a both 2": 2,
+	} {
+		cfg := parse(t, "connection x\naddress h\ntopic "+line+"\n")
+		if got := cfg.Bridges[0].Topics[0].QoS; got != want || len(cfg.Warnings) > 0 {
+			t.Errorf("%s: QoS %d, with the warnings %v", line, got, cfg.Warnings)
+		}
+	}
+}
+
+func TestAWrittenVersionOrAPresetIsNotNegotiated(t *testing.T) {
+	for lines, want := range map[string]byte{
+		"bridge_protocol_version mqttv311": 4, "bridge_protocol_version mqttv50": 5,
+		"bridge_preset aws": 4, "bridge_preset azure": 4, "bridge_preset emqx": 4,
+		"bridge_preset hivemq": 4, "bridge_protocol_version mqttv50\nbridge_preset aws": 5,
+	} {
+		b := parse(t, "connection x\naddress h\ntopic a\n"+lines).Bridges[0]
+		if b.Version != want || b.NegotiatesVersion {
+			t.Errorf("%s: version %d, negotiated: %v", lines, b.Version, b.NegotiatesVersion)
+		}
+	}
+}
+
 // Mosquitto takes any word for the QoS, so the words after it are LOCAL and REMOTE.
-func TestATopicLineWithoutAQoSIsReadAsInMosquitto(t *testing.T) {
+func TestAWordInThePlaceOfTheQoSIsNoPrefix(t *testing.T) {
 	for line, want := range map[string]config.BridgeTopic{
-		`# both "" ""`:   {Pattern: "#", In: true, Out: true},
-		`# out a/ site/`: {Pattern: "#", Out: true, Local: "site/"},
+		`# both "" ""`:   {Pattern: "#", In: true, Out: true, QoS: 1},
+		`# out a/ site/`: {Pattern: "#", Out: true, QoS: 1, Local: "site/"},
 	} {
 		cfg := parse(t, "connection x\naddress h\ntopic "+line+"\n")
 		if got := cfg.Bridges[0].Topics[0]; got != want || len(cfg.Warnings) != 1 {
@@ -90,6 +113,7 @@ func TestATopicLineWithoutAQoSIsReadAsInMosquitto(t *testing.T) {
 	}
 }
 
+// The host name is in the default client id, so the machines of a cluster would have other ones.
 func TestABridgeOfAClusterNeedsAClientID(t *testing.T) {
 	t.Parallel()
 	for more, ok := range map[string]bool{"": false, "remote_clientid site": true} {

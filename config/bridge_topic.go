@@ -7,6 +7,10 @@ import (
 	"github.com/uniomq/unio/topic"
 )
 
+// defaultQoS is that of a topic line without one. With Mosquitto's 0, a bridge would lose all
+// messages of an outage.
+const defaultQoS = "1"
+
 // setTopic handles topic: PATTERN [DIRECTION [QOS [LOCAL REMOTE]]].
 func setTopic(t *target, v value) error {
 	words, err := topicWords(v.text)
@@ -16,7 +20,7 @@ func setTopic(t *target, v value) error {
 	if len(words) > 5 {
 		t.warn("takes at most five words; %q is ignored", strings.Join(words[5:], " "))
 	}
-	words = append(words, []string{"", "out", "0", "", ""}[min(len(words), 5):]...)
+	words = append(words, []string{"", "out", defaultQoS, "", ""}[min(len(words), 5):]...)
 	topic := BridgeTopic{Pattern: words[0], Local: words[3], Remote: words[4]}
 	switch strings.ToLower(words[1]) {
 	case "out":
@@ -29,9 +33,9 @@ func setTopic(t *target, v value) error {
 		return expected("out, in or both after the pattern, not %q", words[1])
 	}
 	if qos := words[2]; qos == "" || !strings.ContainsAny(qos[:1], "+-0123456789") {
-		t.warn("has %q in the place of the QoS. As in Mosquitto, this counts as 0, LOCAL is %q "+
-			"and REMOTE is %q. Write the QoS after the direction", qos, topic.Local, topic.Remote)
-		words[2] = "0"
+		t.warn("has %q in the place of the QoS. So the QoS is %s, LOCAL is %q and REMOTE is "+
+			"%q. Write the QoS after the direction", qos, defaultQoS, topic.Local, topic.Remote)
+		words[2] = defaultQoS
 	}
 	if len(words[2]) != 1 || words[2] > "2" || words[2] < "0" {
 		return expected("0, 1 or 2 as the QoS, not %q", words[2])

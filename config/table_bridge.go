@@ -116,8 +116,9 @@ var bridgeOptions = []Option{
 	},
 	{
 		Name: "bridge_protocol_version", Kind: Word, Scope: PerBridge,
-		Words: []string{"mqttv31", "mqttv311", "mqttv50"}, Default: "mqttv311",
-		Doc: "The version of MQTT for the remote broker: 3.1, 3.1.1 or 5.0.",
+		Words: []string{"mqttv31", "mqttv311", "mqttv50"},
+		Doc: "The version of MQTT for the remote broker: 3.1, 3.1.1 or 5.0. Default: 5.0, or " +
+			"3.1.1 if the remote broker needs it.",
 		set: func(t *target, v value) error {
 			t.bridge.Version = map[string]byte{"mqttv31": 3, "mqttv311": 4, "mqttv50": 5}[v.text]
 			return nil
@@ -289,8 +290,8 @@ var bridgeOptions = []Option{
 	{
 		Name: "topic", Kind: Fields, Scope: PerBridge, Repeated: true,
 		Syntax: "PATTERN [out, in or both [QOS [LOCAL REMOTE]]]",
-		Doc: "The topics that the bridge forwards, and their direction; see docs/bridges.md. May " +
-			"be repeated.",
+		Doc: "The topics that the bridge forwards, and their direction; see docs/bridges.md. A " +
+			"message keeps its QoS up to QOS, which is 1 by default. May be repeated.",
 		set: setTopic,
 	},
 	bridgeBool("try_private", "true", "Tells the remote broker that the client is a bridge (only "+

@@ -55,6 +55,8 @@ type bridge struct {
 	ended   bool   // the session at this broker has ended with the last connection
 	// the other broker has accepted the last connection; set before broker.Link.Run returns
 	accepted bool
+	// needs311 has the addresses that have accepted MQTT 3.1.1 right after they had refused 5.0.
+	needs311 map[config.BridgeAddress]bool
 
 	status status
 	search search // for the machine that runs the bridge

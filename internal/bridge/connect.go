@@ -32,33 +32,34 @@ const (
 
 var errProbed = errors.New("the remote broker accepts a client that is not a bridge")
 
-// experiment shows that the other broker closes connections because of the bridge bit: it must
-// accept each probe, and close each of the others. The order is irregular, because a load balancer
-// may take turns between brokers of which some are away.
-var experiment = []manner{probing, withBit, withBit, withBit, probing, probing, withBit}
+// isProbe has the connections of an experiment. The order is irregular, because a load balancer may
+// take turns between brokers of which some are away.
+var isProbe = []bool{true, false, false, false, true, true, false}
+
+// experiment reports whether the other broker fails a CONNECT because of its form, and not because
+// it is away: it must accept each probe, and fail each try. A try that is accepted runs until its
+// end. The error is that of the last connection.
+func (b *bridge) experiment(
+	ctx context.Context, probe, try func() error, hasFailed func(error) bool,
+) (isProven bool, err error) {
+	for i, probes := range isProbe {
+		// Services limit the rate of CONNECTs.
+		if i > 0 && !clock.Sleep(ctx, min(b.cfg.Restart.Base, time.Second)) {
+			return false, ctx.Err()
+		}
+		if probes {
+			if err = probe(); !errors.Is(err, errProbed) {
+				return false, err
+			}
+		} else if err = try(); !hasFailed(err) {
+			return false, err
+		}
+	}
+	return true, err
+}
 
 // private reports whether the bridge tries the bridge bit.
 func (b *bridge) private() bool { return b.cfg.TryPrivate && b.version() < mqtt.V5 }
-
-// version returns the version of MQTT with which the bridge connects now.
-func (b *bridge) version() mqtt.Version {
-	if b.status.fallsBack.Load() {
-		return mqtt.V311
-	}
-	return mqtt.Version(b.cfg.Version)
-}
-
-// attempt connects, and runs the connection until its end. Each attempt begins with the configured
-// version, and falls back to 3.1.1 if the other broker refuses 5.0.
-func (b *bridge) attempt(ctx context.Context) error {
-	err := b.attemptVersion(ctx)
-	if b.accepted || b.version() != mqtt.V5 || !errors.Is(err, mqtt.UnsupportedProtocolVersion) {
-		return err
-	}
-	b.status.fallsBack.Store(true)
-	defer b.status.fallsBack.Store(false)
-	return b.attemptVersion(ctx)
-}
 
 // attemptVersion is attempt for one version. It begins with the bridge bit.
 //
@@ -68,30 +69,23 @@ func (b *bridge) attemptVersion(ctx context.Context) error {
 	if !b.private() {
 		return b.connect(ctx, withoutBit)
 	}
-	err := b.connect(ctx, withBit)
+	try := func() error { return b.connect(ctx, withBit) }
+	probe := func() error { return b.connect(ctx, probing) }
+	isRefused, err := false, try()
 	if b.wasClosed(err) {
-		for i, m := range experiment {
-			// services limit CONNECTs
-			if i > 0 && !clock.Sleep(ctx, min(b.cfg.Restart.Base, time.Second)) {
-				return ctx.Err()
-			}
-			err = b.connect(ctx, m)
-			if m == probing && !errors.Is(err, errProbed) || m == withBit && !b.wasClosed(err) {
-				return err
-			}
-		}
+		isRefused, err = b.experiment(ctx, probe, try, b.wasClosed)
 	}
-	if !b.wasClosed(err) && (b.accepted || !errors.Is(err, mqtt.UnsupportedProtocolVersion)) {
-		return err
+	if isRefused || !b.accepted && errors.Is(err, mqtt.UnsupportedProtocolVersion) {
+		return b.connect(ctx, withoutBit)
 	}
-	return b.connect(ctx, withoutBit)
+	return err
 }
 
 // wasClosed reports whether the last connection, which has ended with err, was closed before
 // CONNACK.
-func (b *bridge) wasClosed(err error) bool {
-	return !b.accepted && (errors.Is(err, io.EOF) || errno.Is(err, syscall.ECONNRESET))
-}
+func (b *bridge) wasClosed(err error) bool { return !b.accepted && isClosed(err) }
+
+func isClosed(err error) bool { return errors.Is(err, io.EOF) || errno.Is(err, syscall.ECONNRESET) }
 
 // connect runs one connection, until its end.
 func (b *bridge) connect(ctx context.Context, m manner) error {
@@ -126,21 +120,29 @@ func (b *bridge) connect(ctx context.Context, m manner) error {
 
 // answers reports whether a broker is at an address. A proxy accepts connections even if none is.
 func (b *bridge) answers(ctx context.Context, a config.BridgeAddress) bool {
+	visitor := &bridge{cfg: b.cfg}
+	err := visitor.visit(ctx, a)
+	if b.cfg.needs311(err) || b.cfg.mayNeed311(err) {
+		err = visitor.with311(func() error { return visitor.visit(ctx, a) })
+	}
+	// It may allow only the client id of the bridge.
+	return err == nil ||
+		isAny(err, mqtt.ClientIdentifierNotValid, mqtt.NotAuthorized, mqtt.BadUserNameOrPassword)
+}
+
+// visit connects to an address, and disconnects after CONNACK.
+func (b *bridge) visit(ctx context.Context, a config.BridgeAddress) error {
 	ctx, cancel := context.WithTimeout(ctx, client.DefaultTimeout)
 	defer cancel()
 	nc, err := dial(ctx, b.cfg, a)
 	if err != nil {
-		return false
+		return err
 	}
 	c, err := client.Connect(ctx, nc, client.Options{Connect: b.visitPacket(false)})
 	if err == nil {
-		_ = c.Disconnect(ctx, nil) // it has answered
-		return true
+		_ = c.Disconnect(ctx, nil) // It has answered.
 	}
-	// it may allow only the client id of the bridge
-	return errors.Is(err, mqtt.ClientIdentifierNotValid) || errors.Is(err, mqtt.NotAuthorized) ||
-		errors.Is(err, mqtt.BadUserNameOrPassword) ||
-		b.version() == mqtt.V5 && errors.Is(err, mqtt.UnsupportedProtocolVersion)
+	return err
 }
 
 // peer describes the other broker for one connection.
@@ -262,16 +264,9 @@ func (b *bridge) warn(format string, args ...any) {
 	b.log.Warn("Bridge " + b.cfg.Name + ": " + fmt.Sprintf(format, args...) + ".")
 }
 
-// FallbackAdvice says what it means that a bridge's Status has Fallback.
-const FallbackAdvice = "the remote broker refuses MQTT 5.0, so this connection uses 3.1.1, and " +
-	"messages lose their properties. The next one tries 5.0 again, unless you set " +
-	"'bridge_protocol_version mqttv311'"
-
 // reportFallbacks logs what this connection does otherwise than the configuration says.
 func (b *bridge) reportFallbacks(ack *mqtt.Connack, m manner) {
-	if b.status.fallsBack.Load() {
-		b.warn("%s", FallbackAdvice)
-	}
+	b.reportVersion()
 	if m == withoutBit && b.private() {
 		b.warn("the remote broker does not accept the bridge bit, so this connection is without " +
 			"it: messages may come back, and lose their retain flag. The next one tries the bit " +

@@ -21,6 +21,12 @@ import (
 // connection. If that returns false, the gate writes answer and closes the connection.
 func gate(s *site, answer []byte, admit func(n int, bit bool) bool) config.BridgeAddress {
 	s.t.Helper()
+	return levelGate(s, answer, func(n int, level byte) bool { return admit(n, level&0x80 != 0) })
+}
+
+// levelGate is a gate that gives admit the protocol level, with the bridge bit.
+func levelGate(s *site, answer []byte, admit func(n int, level byte) bool) config.BridgeAddress {
+	s.t.Helper()
 	l, err := net.Listen("tcp4", "127.0.0.1:0")
 	if err != nil {
 		s.t.Fatal(err)
@@ -30,7 +36,7 @@ func gate(s *site, answer []byte, admit func(n int, bit bool) bool) config.Bridg
 	pass := func(near net.Conn, n int) {
 		defer near.Close()
 		head := make([]byte, 9) // up to the protocol level
-		if _, err := io.ReadFull(near, head); err != nil || !admit(n, head[8]&0x80 != 0) {
+		if _, err := io.ReadFull(near, head); err != nil || !admit(n, head[8]) {
 			_, _ = io.ReadFull(near, make([]byte, max(int(head[1])-7, 0)))
 			_, _ = near.Write(answer)
 			return
@@ -65,16 +71,19 @@ func (s *site) hasBit() bool {
 
 var both = config.BridgeTopic{Pattern: "#", In: true, Out: true, QoS: 1}
 
+// outages say whether a broker is behind a proxy at the n-th connection.
+var outages = map[string]func(n int) bool{
+	"back for the second connection": func(n int) bool { return n >= 1 },
+	"back for the third connection":  func(n int) bool { return n >= 2 },
+	"back later":                     func(n int) bool { return n >= 7 },
+	"one of two brokers is away":     func(n int) bool { return n%2 == 1 },
+	"two of three brokers are away":  func(n int) bool { return n%3 == 1 },
+	"three of four brokers are away": func(n int) bool { return n%4 == 1 },
+}
+
 func TestAnOutageBehindAProxyLeavesTheBridgeBit(t *testing.T) {
 	t.Parallel()
-	for name, up := range map[string]func(n int) bool{
-		"back for the second connection": func(n int) bool { return n >= 1 },
-		"back for the third connection":  func(n int) bool { return n >= 2 },
-		"back later":                     func(n int) bool { return n >= 7 },
-		"one of two brokers is away":     func(n int) bool { return n%2 == 1 },
-		"two of three brokers are away":  func(n int) bool { return n%3 == 1 },
-		"three of four brokers are away": func(n int) bool { return n%4 == 1 },
-	} {
+	for name, up := range outages {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			a, b := begin(t), begin(t)

@@ -118,9 +118,9 @@ func (d Definition) text(name string) (lines []string, files map[string]string) 
 	return lines, files
 }
 
-// compile reads the bridge in the same way as one of a file. A warning counts as a mistake, because
-// nobody would see it.
-func (d Definition) compile(name string, hosts []string) (*settings, error) {
+// compile reads the bridge in the same way as one of a file. In a draft, a warning counts as a
+// mistake, because nobody would see it. A stored bridge runs although a later release warns of it.
+func (d Definition) compile(name string, hosts []string, isDraft bool) (*settings, error) {
 	if err := d.confine(); err != nil {
 		return nil, err
 	}
@@ -130,6 +130,9 @@ func (d Definition) compile(name string, hosts []string) (*settings, error) {
 	if err == nil {
 		warnings, err = check(cfg)
 		warnings = append(warnings, cfg.Warnings...)
+	}
+	if !isDraft {
+		warnings = nil
 	}
 	mistakes, _ := errors.AsType[config.Errors](err) // both return no other
 	for _, m := range mistakes {

@@ -19,10 +19,19 @@ import (
 func dial(ctx context.Context, cfg *settings, a config.BridgeAddress) (net.Conn, error) {
 	d, err := newDialer(ctx, cfg, a)
 	if err != nil {
-		return nil, err
+		return nil, dialError{err}
 	}
-	return d.Dial(ctx)
+	nc, err := d.Dial(ctx)
+	if err != nil {
+		return nil, dialError{err}
+	}
+	return nc, nil
 }
+
+// dialError is the error of a connection that has failed before CONNECT.
+type dialError struct{ error }
+
+func (e dialError) Unwrap() error { return e.error }
 
 func newDialer(
 	ctx context.Context, cfg *settings, a config.BridgeAddress,

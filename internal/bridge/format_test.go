@@ -35,7 +35,7 @@ func TestBridgesOfTheAPIKeepTheirFormat(t *testing.T) {
 			return nil, err
 		}
 		d, _ := m.Bridges["cloud"].open("cloud", []string{strings.Repeat("k", 32)})
-		if b, err := d.compile("cloud", nil); err != nil || b.RemotePassword != "secret" ||
+		if b, err := d.compile("cloud", nil, false); err != nil || b.RemotePassword != "secret" ||
 			b.LocalClientID != "local.console.cloud" {
 			t.Errorf("got %+v, %v", b, err)
 		}

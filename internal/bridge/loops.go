@@ -21,7 +21,7 @@ import (
 const viaProperty = "unio-via"
 
 // Loops ends messages that go round in a circle of bridges, or that come a second time by another
-// way. It marks each message that a bridge with MQTT 5.0 may carry. It is an Interceptor, so it
+// way. It marks each message that a bridge with mqttv50 may carry. It is an Interceptor, so it
 // sees the messages of clients, too: the bridge of another broker is a client here.
 //
 // MQTT 3.1 and 3.1.1 have no place for the mark.

@@ -132,7 +132,7 @@ func (s *Bridges) planManaged(keys []string) {
 	s.inactive = make(map[string]error)
 	for _, name := range slices.Sorted(maps.Keys(s.managed)) {
 		d, ok := s.managed[name].open(name, keys)
-		b, err := d.compile(name, s.cfg.FlowAllowHosts)
+		b, err := d.compile(name, s.cfg.FlowAllowHosts, false)
 		if err = cmp.Or(inFile(s.cfg, name), err); err != nil {
 			s.inactive[name] = err
 			continue
@@ -196,7 +196,7 @@ func (s *Bridges) accept(
 			d.Options[option] = old.Options[option]
 		}
 	}
-	b, err := d.compile(name, cfg.FlowAllowHosts)
+	b, err := d.compile(name, cfg.FlowAllowHosts, true)
 	if err != nil {
 		return d, nil, err
 	}

@@ -155,11 +155,12 @@ func (s *Bridges) reapply() {
 	}
 }
 
-// watch makes Loops concern the topics of all bridges that can carry its mark.
+// watch makes Loops concern the topics of the bridges that are set to MQTT 5.0. Other bridges mark
+// nothing, because subscribers see the mark, and one that republishes it loses its message.
 func (s *Bridges) watch() {
 	var filters []string
 	for _, b := range s.wanted {
-		if mqtt.Version(b.Version) < mqtt.V5 {
+		if mqtt.Version(b.Version) < mqtt.V5 || b.NegotiatesVersion {
 			continue
 		}
 		for _, l := range newTopics(b.Topics) {

@@ -115,6 +115,7 @@ func (b *bridge) report() Status {
 			s.Oldest = &OldestMessage{d.Ordinal, d.Message.Topic, len(d.Message.Payload)}
 		}
 	}
+	s.Fallback = s.Fallback && !b.cfg.NegotiatesVersion
 	s.Pending, s.Summary = b.outdated.Load(), errortext.Sentence(s.Cause)
 	return s
 }

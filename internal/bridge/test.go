@@ -68,7 +68,7 @@ func (b *settings) test(ctx context.Context, w io.Writer) error {
 	for _, a := range b.Addresses {
 		t := &test{cfg: b, out: w}
 		err := t.run(ctx, a)
-		if mqtt.Version(b.Version) == mqtt.V5 && errors.Is(err, mqtt.UnsupportedProtocolVersion) {
+		if t.awaitsConnack && (b.needs311(err) || b.mayNeed311(err)) {
 			t.say("MQTT", "5.0 is refused, so the bridge falls back to 3.1.1")
 			t.fallsBack = true
 			err = t.run(ctx, a)
@@ -88,6 +88,8 @@ type test struct {
 	state *tls.ConnectionState // nil: no handshake with certificates yet
 	// fallsBack makes the test use 3.1.1.
 	fallsBack bool
+	// awaitsConnack is set from CONNECT until the other broker has accepted it.
+	awaitsConnack bool
 }
 
 func (t *test) say(step, format string, args ...any) {
@@ -130,10 +132,12 @@ func (t *test) run(ctx context.Context, a config.BridgeAddress) error {
 	t.say("connected", "after %v", time.Since(began).Round(time.Millisecond))
 	b := &bridge{cfg: t.cfg}
 	b.status.fallsBack.Store(t.fallsBack)
+	t.awaitsConnack = true
 	c, err := client.Connect(ctx, nc, client.Options{Connect: b.visitPacket(b.private())})
 	if err != nil {
 		return err
 	}
+	t.awaitsConnack = false
 	defer func() { _ = c.Disconnect(ctx, nil) }() // the test has its results already
 	t.accepted(c.Connack())
 	return t.subscribe(ctx, c)

@@ -124,6 +124,8 @@ func (w *world) addBridgeLines(l *lines, setup *plan.Setup) {
 	w.addChangingBridgeLines(l)
 	if setup.BridgeV5 {
 		l.add("bridge_protocol_version mqttv50")
+	} else {
+		l.add("bridge_protocol_version mqttv311")
 	}
 	for _, line := range setup.Bridge {
 		prefixes := ""
