@@ -160,7 +160,7 @@ func (e *environment) roomOf(
 		units := sort.Search(int(min(max(room.Free, 0)/unit, math.MaxInt32)),
 			func(n int) bool { return !q.Fits(Demand{Queued: int64(n+1) * unit}) })
 		weightPerByte := float64(room.Medium.Weight(w)) / float64(w.Bytes)
-		ofQuota := queueroom.Room{Medium: room.Medium, Floor: floor}
+		ofQuota := queueroom.Room{Medium: room.Medium, Floor: floor, IsOfQuota: true}
 		ofQuota.Free = int64(float64(units) * unit * weightPerByte)
 		if ofQuota.Ceiling(w) < room.Ceiling(w) {
 			return ofQuota

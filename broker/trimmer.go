@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/headroom"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/limits/queueroom"
 	"github.com/uniomq/unio/internal/lib/sizes"
@@ -29,7 +30,8 @@ func trimChunk() int { return sizes.Choose("trimmed messages", 64, 2) }
 // trimmer cuts stored queues back to their bounds.
 type trimmer struct {
 	*environment
-	sessions *sessionTable
+	sessions  *sessionTable
+	pressures pressures // Only run uses it.
 
 	mu    sync.Mutex
 	grown map[*subscriber]bool
@@ -58,14 +60,7 @@ func (t *trimmer) take() map[*subscriber]bool {
 // addSlack raises the limit of the delivery that was staged last, for a client with DropOldest.
 func (bt *batch) addSlack(sub *subscriber) {
 	cmd := &bt.commit.tx.Commands[bt.commands()-1]
-	// TODO: Call headroom.Widen, which adds to a limit in the same way.
-	l := cmd.Limit
-	if l.Messages > 0 {
-		l.Messages += min(slackMessages, math.MaxInt-l.Messages)
-	}
-	if l.Bytes > 0 {
-		l.Bytes += min(slackBytes, math.MaxInt64-l.Bytes)
-	}
+	l := headroom.Widen(cmd.Limit, store.Waiting{Messages: slackMessages, Bytes: slackBytes})
 	cmd.Limit = bt.withinRoom(sub, bt.o.queueFloor, cmd.Delivery.Message, l)
 	// The limit may be new since the trimmer has last looked.
 	if n := sub.unchecked.Load(); n > 0 && sub.queueLimit(bt.o) != (store.Limit{}) {
@@ -74,16 +69,21 @@ func (bt *batch) addSlack(sub *subscriber) {
 }
 
 func (t *trimmer) run() {
+	weighingDue := time.NewTimer(0)
+	defer weighingDue.Stop()
 	for {
 		select {
 		case <-t.ctx.Done():
 			return
+		case <-weighingDue.C:
+			weighingDue.Reset(t.relievePressure())
+			continue
 		case <-t.added:
 		}
 		var committed sync.WaitGroup
 		for sub := range t.take() {
 			if t.ctx.Err() == nil {
-				t.check(sub, &committed)
+				t.check(sub, math.MaxInt64, &committed)
 			}
 		}
 		committed.Wait() // or the next round would count the same messages
@@ -107,11 +107,13 @@ func (c *cut) isDue(w store.Waiting) bool {
 }
 
 // check looks at the queue of a session, trims it if it must, and decides when to look again.
-func (t *trimmer) check(sub *subscriber, committed *sync.WaitGroup) {
+// Above its ceiling and its floor, the queue keeps at most the weight mostKept. check returns what
+// the queue has afterwards.
+func (t *trimmer) check(sub *subscriber, mostKept int64, committed *sync.WaitGroup) store.Waiting {
 	arrived := max(-int(sub.unchecked.Swap(0)), 0)
 	if t.sessions.Find(sub.key) != sub { // The session has ended, or moved.
 		t.forget(sub)
-		return
+		return store.Waiting{}
 	}
 	o, w := t.options.Load(), sub.waitingIn(t.store)
 	bound, c := sub.queueBound(o), cut{sub: sub}
@@ -120,25 +122,27 @@ func (t *trimmer) check(sub *subscriber, committed *sync.WaitGroup) {
 	}
 	unchecked := uncheckedBelow(bound.floor, w, o)
 	if (unchecked == 0 || c.isDue(w)) && t.sessions.router.isClosedMailbox(sub) {
-		return // Its bound is not known until it is opened.
+		return w // Its bound is not known until it is opened.
 	}
 	if unchecked > 0 {
 		t.forget(sub)
 		if c.limit == (store.Limit{}) {
 			sub.unchecked.Add(unchecked)
 		}
-		t.trim(&c, w, committed)
-		return
+		return t.trim(&c, w, committed)
 	}
 
 	t.sessions.noteAbsence(sub)
 	room, long := t.roomOf(sub, o, bound.floor, w), sub.withLongQueue()
 	weight := room.Medium.Weight(w)
 	if long.backstop.Load() == nil {
-		// No queue shrinks for lack of room, so it keeps what it had before these messages.
+		// Another program may have filled the disk, so it keeps what it had before these messages.
 		t.keep(long, weight-int64(min(arrived, w.Messages))*(weight/int64(w.Messages)))
 	}
-	c.weight = max(room.Ceiling(w), long.kept.Load())
+	if room.IsOfQuota {
+		t.pressures.watchTenant(sub.Tenant())
+	}
+	c.weight = max(room.Ceiling(w), min(long.kept.Load(), mostKept))
 	if !o.DropNewest {
 		c.room = room
 	}
@@ -155,6 +159,7 @@ func (t *trimmer) check(sub *subscriber, committed *sync.WaitGroup) {
 		t.keep(long, room.Medium.Weight(left))
 		long.backstop.Store(new(room.Backstop(left)))
 	}
+	return left
 }
 
 // keep sets the weight that a queue keeps even without room.

@@ -23,10 +23,13 @@ const floor, window = 1000, 20
 // smallVolume is a store on a disk whose room the test decides.
 type smallVolume struct {
 	*disk.Store
-	free atomic.Int64
+	free, margin, asked atomic.Int64
 }
 
-func (v *smallVolume) QueueRoom() (_, _ int64, _ bool) { return v.free.Load(), 0, true }
+func (v *smallVolume) QueueRoom() (_, _ int64, _ bool) {
+	v.asked.Add(1)
+	return v.free.Load(), v.margin.Load(), true
+}
 
 func openVolume(t *testing.T, dir string, free int64) *smallVolume {
 	t.Helper()
@@ -44,6 +47,7 @@ type site struct {
 	*broker.Broker
 	t       *testing.T
 	address net.Addr
+	topic   string
 	sent    int
 }
 
@@ -53,14 +57,14 @@ func startSite(t *testing.T, o broker.Options) *site {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &site{Broker: brokertest.Start(t, o, l), t: t, address: l.Addr()}
+	return &site{Broker: brokertest.Start(t, o, l), t: t, address: l.Addr(), topic: "t"}
 }
 
 // publish sends n messages of one size, and waits until they are durable.
 func (s *site) publish(n int) {
 	s.t.Helper()
 	for i := range n {
-		m := &store.Message{Topic: "t", Payload: fmt.Appendf(nil, "%06d", s.sent), QoS: 1}
+		m := &store.Message{Topic: s.topic, Payload: fmt.Appendf(nil, "%06d", s.sent), QoS: 1}
 		s.sent++
 		publish := s.Publish
 		if i%50 == 49 || i == n-1 {
@@ -106,7 +110,7 @@ func (s *site) subscribe(id, filter string, isClean bool) *servertest.Client {
 }
 
 func (s *site) leave(id string) {
-	s.subscribe(id, "t", false).Send(&mqtt.Disconnect{})
+	s.subscribe(id, s.topic, false).Send(&mqtt.Disconnect{})
 	testenv.Until(s.t, "the client has left", func() bool { return len(s.Clients()) == 0 })
 }
 
@@ -239,6 +243,45 @@ func TestAQueueKeepsItsFloorWithoutRoomAndGrowsWhenThereIsSome(t *testing.T) {
 		t.Errorf("%d messages are dropped although there is room", s.dropped()-dropped)
 	}
 }
+
+func TestOnANearlyFullDiskTheLongestQueueGivesUpWhatOthersGain(t *testing.T) {
+	t.Parallel()
+	const margin, length, gained = 1 << 20, 3 * floor, floor / 2
+	volume := openVolume(t, t.TempDir(), 100*margin)
+	volume.margin.Store(margin)
+	s := startSite(t, broker.Options{Store: volume})
+	s.leave("long")
+	s.topic = "u"
+	s.leave("short")
+	s.topic = "t"
+	s.publish(length)
+
+	// Each weighing asks the volume, so the second one begins after the first has seen a change.
+	setFree := func(free int64) {
+		volume.free.Store(free)
+		asked := volume.asked.Load()
+		testenv.Until(t, "the queues are weighed", func() bool {
+			return volume.asked.Load() > asked+weighingQuestions
+		})
+	}
+	setFree(3 * margin)
+	setFree(1) // Another program fills the disk.
+	if s.dropped() != 0 {
+		t.Fatalf("%d messages are dropped for another program", s.dropped())
+	}
+	s.topic = "u"
+	s.publish(gained)
+	s.sent = length
+	setFree(2)
+	testenv.Until(t, "the long queue has given way", func() bool { return s.dropped() == gained })
+	if s.queued("short") != gained {
+		t.Errorf("the short queue has %d messages", s.queued("short"))
+	}
+	s.expectNewest(s.comeBack("long"), length-gained)
+}
+
+// weighingQuestions is how often a weighing with one long queue asks a volume for its room.
+const weighingQuestions = 2
 
 func TestQueuesInMemoryLeaveRoomForOthersAndGiveItBack(t *testing.T) {
 	t.Parallel()

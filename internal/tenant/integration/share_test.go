@@ -3,8 +3,10 @@ package integration_test
 import (
 	"encoding/json"
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
@@ -303,5 +305,27 @@ func TestAnAbandonedSessionLeavesHalfOfAQuotaToItsTenant(t *testing.T) {
 	}
 	if queued() < 1400 {
 		t.Errorf("the queue has only %d messages", queued())
+	}
+}
+
+func TestALongQueueGivesWayToTheFloorsOfItsTenantsOtherQueues(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	s.limit("a", "limit per=tenant stored=600k")
+	publisher := s.connectClean("a", "publisher")
+	payload := strings.Repeat("x", 100-len("$tenant/a/0"))
+	// The first queue takes half of the quota. Beside it, the four floors would not fit.
+	for n, count := range []int{3000, 950, 950, 950, 950} {
+		name := strconv.Itoa(n)
+		s.connect("a", name).Subscribe(name, 1)
+		s.leaveSession(name)
+		for range count {
+			testenv.Until(t, "the message is accepted", func() bool {
+				return publisher.Publish(name, payload, 1) == mqtt.Success
+			})
+		}
+		if n == 0 {
+			time.Sleep(1100 * time.Millisecond) // The queues are weighed once a second.
+		}
 	}
 }

@@ -50,6 +50,8 @@ type Room struct {
 	Claimed, Claims int64
 	// Most is the greatest weight of this queue. Zero means that only Free counts.
 	Most int64
+	// IsOfQuota says that Free is what the quota of a tenant has left.
+	IsOfQuota bool
 }
 
 // Ceiling returns the weight at which a queue stops growing. Each byte that it gains is one less
@@ -130,7 +132,3 @@ func lower[T int | int64](a, b T) T {
 	}
 	return min(a, b)
 }
-
-// TODO: Let long queues give way, down to their floors, when the floors of later queues need the
-// room. On 100 MB, eight sessions that are abandoned in turn with messages of 2 kB fill the store,
-// although their floors alone would fit. A queue must still not shrink for another program.

@@ -1,0 +1,138 @@
+package broker
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/limits/queueroom"
+	"github.com/uniomq/unio/store"
+)
+
+// A queue keeps its length when its ceiling sinks, and each later queue gets its floor. Together
+// they would fill a disk or a quota, and publishers would be refused. So the trimmer weighs the
+// stored queues while room is short, and has the longest ones give way. See ADR 167.
+
+const (
+	// A disk has room while tightMargins times its margin are free. The queues are weighed from
+	// watchedMargins on, so that their weight is known from a time with room.
+	tightMargins, watchedMargins = 2, 16
+	// A quota has room while this part of the weight of its longest queue is free.
+	tightPartOfLongest = 4
+	// The pause between two weighings is at least so many times as long as one has taken.
+	weighingPauseRatio = 50
+)
+
+// pressures is what the trimmer remembers between two weighings.
+type pressures struct {
+	ofDisk queueroom.Pressure
+	// lastFree was free on the disk at the last weighing.
+	lastFree int64
+	// ofTenants has the tenants with a long queue whose room is that of their quota.
+	ofTenants map[string]*queueroom.Pressure
+}
+
+// watchTenant has the queues of a tenant weighed from now on.
+func (p *pressures) watchTenant(name string) {
+	if p.ofTenants == nil {
+		p.ofTenants = make(map[string]*queueroom.Pressure)
+	}
+	if p.ofTenants[name] == nil {
+		p.ofTenants[name] = new(queueroom.Pressure)
+	}
+}
+
+// A weighing has the weight of some queues, and those of them that are above their floors.
+type weighing struct {
+	total int64
+	long  []weighedQueue
+}
+
+type weighedQueue struct {
+	sub     *subscriber
+	waiting store.Waiting
+	room    queueroom.Room
+}
+
+func (q weighedQueue) weight() int64 { return q.room.Medium.Weight(q.waiting) }
+
+// relievePressure weighs the queues where room is short, and cuts back those that must give way. It
+// returns the pause until the next call.
+func (t *trimmer) relievePressure() time.Duration {
+	p, disk, began := &t.pressures, t.storeRoom(t.options.Load()), time.Now()
+	margin := disk.Claimed
+	isWatched := disk.Medium == queueroom.Disk && disk.Free < watchedMargins*margin
+	if !isWatched {
+		p.ofDisk, p.lastFree = queueroom.Pressure{}, 0
+	}
+	weighsAll := isWatched && disk.Free != p.lastFree // Otherwise nothing was written.
+	if !weighsAll && len(p.ofTenants) == 0 {
+		return clock.UntilSecond()
+	}
+
+	all, byTenant := t.weigh(disk.Medium, weighsAll)
+	if weighsAll {
+		p.lastFree = disk.Free
+		t.giveWay(all.long, p.ofDisk.Excess(all.total, tightMargins*margin-disk.Free))
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.ofTenants)) {
+		w := byTenant[name]
+		if len(w.long) == 0 {
+			delete(p.ofTenants, name)
+			continue
+		}
+		longest := slices.MaxFunc(w.long, byWeight)
+		lack := longest.weight()/tightPartOfLongest - longest.room.Free
+		t.giveWay(w.long, p.ofTenants[name].Excess(w.total, lack))
+	}
+	return max(clock.UntilSecond(), weighingPauseRatio*time.Since(began))
+}
+
+func byWeight(a, b weighedQueue) int {
+	return cmp.Or(cmp.Compare(a.weight(), b.weight()), cmp.Compare(a.sub.key, b.sub.key))
+}
+
+// weigh weighs the stored queues of the watched tenants, and with weighsAll the others too.
+func (t *trimmer) weigh(
+	medium queueroom.Medium, weighsAll bool,
+) (all weighing, byTenant map[string]weighing) {
+	o := t.options.Load()
+	byTenant = make(map[string]weighing)
+	for _, sub := range t.sessions.Part(nil, 0, 1) {
+		isWatched := t.pressures.ofTenants[sub.Tenant()] != nil
+		if sub.Ref() == 0 || !weighsAll && !isWatched {
+			continue
+		}
+		var long []weighedQueue
+		w, floor := sub.waitingIn(t.store), sub.queueBound(o).floor
+		if queueroom.Exceeds(w, floor) && !t.sessions.router.isClosedMailbox(sub) {
+			long = append(long, weighedQueue{sub, w, t.roomOf(sub, o, floor, w)})
+		}
+		all = weighing{all.total + medium.Weight(w), append(all.long, long...)}
+		if before := byTenant[sub.Tenant()]; isWatched {
+			byTenant[sub.Tenant()] = weighing{
+				before.total + medium.Weight(w), append(before.long, long...),
+			}
+		}
+	}
+	return all, byTenant
+}
+
+// giveWay takes so many bytes from the longest queues. None falls below its ceiling or its floor.
+func (t *trimmer) giveWay(long []weighedQueue, excess int64) {
+	slices.SortFunc(long, byWeight)
+	for _, q := range slices.Backward(long) {
+		if excess <= 0 {
+			return
+		}
+		if q.weight() > q.room.Ceiling(q.waiting) {
+			var committed sync.WaitGroup
+			left := t.check(q.sub, q.weight()-excess, &committed)
+			excess -= q.weight() - q.room.Medium.Weight(left)
+			committed.Wait() // The next look at the queue must not count the same messages.
+		}
+	}
+}
