@@ -246,6 +246,9 @@ func (c *conn) addressPublish(p *mqtt.Publish, d *store.Delivery) bool {
 	if c.version == mqtt.V5 && d.SubscriptionID != 0 {
 		p.Properties.AddSubscriptionID(d.SubscriptionID) // [MQTT-3.3.4-3]
 	}
+	if c.joinsBrokers {
+		c.addFirstReceived(p, d.Message)
+	}
 	return p.Size(c.version) <= int(c.maxPacket)
 }
 

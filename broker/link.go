@@ -252,6 +252,8 @@ type peer struct {
 	keepAlive chan uint16
 	maxQoS    byte // that the other broker accepts
 	noRetain  bool // the other broker accepts no retained messages
+	// remoteClock is known if the other broker is a Unio.
+	remoteClock link.RemoteClock
 
 	// Only the goroutine that reads uses these.
 	granted []mqtt.ReasonCode // the answers, in the order of Subscribe
@@ -417,6 +419,8 @@ func (c linkConn) connectPeer() (rest []byte, err error) {
 	if err := c.openLayers(deadline, memory); err != nil {
 		return nil, err
 	}
+	c.introduce()
+	asked := time.Now()
 	if _, err := c.Net().Write(pe.Connect.Append(nil, c.version)); err != nil {
 		return nil, err
 	}
@@ -440,6 +444,7 @@ func (c linkConn) connectPeer() (rest []byte, err error) {
 	if err := c.Net().SetDeadline(time.Time{}); err != nil {
 		return nil, err
 	}
+	pe.remoteClock = remoteClockOf(&ack, asked)
 	if !ack.Resumes(&pe.Connect) {
 		pe.link.lost.Store(true)
 	}

@@ -60,6 +60,7 @@ func (n *negotiation) agree() error {
 	if p.Version == mqtt.V5 {
 		n.terse = p.Properties.Has(mqtt.PropRequestProblemInfo) &&
 			p.Properties.RequestProblemInfo == 0
+		n.recognizeBridge()
 		n.describe()
 	} else if !p.CleanStart {
 		n.expiry = n.options.maxSessionExpiry()
@@ -81,7 +82,7 @@ func (n *negotiation) describe() {
 		out.SetMaximumQoS(byte(qos))
 	}
 	out.SetMaximumPacketSize(l.MaxPacketSize)
-	out.SetReceiveMaximum(l.ReceiveMaximum)
+	out.SetReceiveMaximum(n.ownReceiveMaximum(l))
 	if n.connect.Properties.Has(mqtt.PropSessionExpiry) {
 		n.expiry = min(n.connect.Properties.SessionExpiry, l.maxSessionExpiry())
 		if n.expiry != n.connect.Properties.SessionExpiry {

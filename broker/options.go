@@ -117,6 +117,10 @@ type Options struct {
 // means the field's default.
 const None = -1
 
+// DefaultBridgeInflight is the default of Limits.MaxBridgeInflight. With a round trip of 200 ms it
+// allows 5,000 messages a second at QoS 1, and half as many at QoS 2.
+const DefaultBridgeInflight = 1024
+
 // Limits limit what clients may do. If a field is zero, the default at the end of its comment
 // applies. None turns the limit off. The defaults are those of Mosquitto, where Mosquitto has the
 // option.
@@ -129,6 +133,9 @@ type Limits struct {
 	MaxInflight int
 	// those in flight from a v5 client, as CONNACK announces; MaxInflight if that is set, or 65,535
 	ReceiveMaximum uint16
+	// MaxBridgeInflight is the number to which the window grows, in each direction, on a connection
+	// of MQTT 5.0 that a [Link] has made; MaxInflight if that is set, or 1,024
+	MaxBridgeInflight int
 	// payload bytes in flight to a client; when they are reached, no other message is sent; none
 	MaxInflightBytes int64
 	// MaxQueuedMessages limits the waiting messages of a session, without those in flight. If it is
@@ -206,7 +213,12 @@ func (l *Limits) setDefaults() {
 	}
 	def(&l.QueueMemory, resources.Memory(0).Queues())
 	def(&l.ReceiveMaximum, cmp.Or(uint16(l.MaxInflight), math.MaxUint16))
+	def(&l.MaxBridgeInflight, cmp.Or(l.MaxInflight, DefaultBridgeInflight))
+	if l.MaxBridgeInflight < 0 || l.MaxBridgeInflight > math.MaxUint16 {
+		l.MaxBridgeInflight = math.MaxUint16
+	}
 	def(&l.MaxInflight, 20)
+	l.MaxBridgeInflight = max(l.MaxBridgeInflight, l.MaxInflight)
 	l.MaxQueuedMessages = max(l.MaxQueuedMessages, 0)
 	def(&l.MaxSubscriptions, 10_000)
 	def(&l.MaxSharedSubscriptions, 1000)

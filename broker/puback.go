@@ -96,6 +96,7 @@ func (c *conn) afterAck(bt *batch, out session.Outcome) {
 	a := &bt.ack
 	if out.Done {
 		bt.count(inFlight, -1)
+		c.sess.NoteDone(bt.now)
 		feedsOf(c).acknowledged(out.Ordinal, a.Reason)
 		if c.isAwaited() {
 			c.noteDirectAck(a)

@@ -135,7 +135,7 @@ func (c *conn) acceptOnce(bt *batch, digest uint64) (fresh bool, err error) {
 	id := bt.publish.PacketID
 	duplicate, err := c.sess.Accept(id, digest, int(c.owedPubacks.Load())+bt.owedPubacks)
 	if err != nil {
-		return false, byOption("max_inflight_messages", bt.o.ReceiveMaximum, err)
+		return false, byOption("max_inflight_messages", c.ownReceiveMaximum(bt.o), err)
 	}
 	if duplicate {
 		bt.acks = append(bt.acks, ack{kind: mqtt.PUBREC, id: id})

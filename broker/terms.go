@@ -16,6 +16,15 @@ type terms struct {
 	aliasMaximum   uint16 // This is the client's Topic Alias Maximum.
 	version        mqtt.Version
 	terse          bool // The client wants no reason strings [MQTT-3.1.2-29].
+	joinsBrokers   bool // One side is a Link with MQTT 5.0: see betweenbrokers.go.
+}
+
+// ownReceiveMaximum returns how many messages the other side may have in flight to this broker.
+func (t *terms) ownReceiveMaximum(l *Options) uint16 {
+	if t.joinsBrokers {
+		return max(l.ReceiveMaximum, uint16(l.MaxBridgeInflight))
+	}
+	return l.ReceiveMaximum
 }
 
 // wantsReasons reports whether acknowledgements may have a reason string.
@@ -59,10 +68,13 @@ func (t *terms) sessionConfig(l *Options, ns *namespace, at store.Attached) sess
 	cfg := session.Config{Received: at.Received, ReceiveMaximum: 65535}
 	cfg.Window, cfg.WindowBytes = l.MaxInflight, l.MaxInflightBytes
 	if t.version == mqtt.V5 {
-		cfg.ReceiveMaximum = int(l.ReceiveMaximum)
+		cfg.ReceiveMaximum = int(t.ownReceiveMaximum(l))
 		cfg.AliasMaximum = uint16(ns.MaxTopicAlias)
 		cfg.Window = min(cfg.Window, int(t.receiveMaximum))
 		cfg.SendAliasMaximum = min(t.aliasMaximum, uint16(ns.MaxTopicAliasBroker))
+	}
+	if t.joinsBrokers {
+		cfg.WidestWindow = min(l.MaxBridgeInflight, int(t.receiveMaximum))
 	}
 	return cfg
 }

@@ -265,6 +265,7 @@ func (t *trimmer) dropUnsent(
 		defer c.Unlock()
 		defer c.pump(bt)
 	}
+	widestWindow := sync.OnceValue(func() int { return t.sessions.widestWindow(sub, bt.o) })
 	for _, d := range all {
 		isDroppable := d.State == store.Queued && !isFromFeed(&d)
 		switch {
@@ -284,8 +285,8 @@ func (t *trimmer) dropUnsent(
 		// Up to a window may be in flight without a record of it. The client would keep the packet
 		// id of such a message, and take the next one with that id for a duplicate.
 		long := sub.withLongQueue()
-		isInFlight := c == nil && mayHoldPacketID(&d) && long.spared < bt.o.MaxInflight &&
-			(box == nil || box.consumer == nil)
+		isInFlight := c == nil && mayHoldPacketID(&d) && (box == nil || box.consumer == nil) &&
+			long.spared < widestWindow()
 		if isInFlight {
 			bt.stage().SetSent(sub.Ref(), d.Ordinal)
 		} else {

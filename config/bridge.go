@@ -80,7 +80,7 @@ type Bridge struct {
 	// MaxTopicAlias is the number of topic aliases that the other broker may use, with 5.0.
 	MaxTopicAlias uint16
 	// ReceiveMaximum is the number of QoS 1 and 2 messages that the other broker may send without
-	// an acknowledgement, with 5.0. It is at least 1.
+	// an acknowledgement, with 5.0. 0: as many as the broker lets a bridge have in flight.
 	ReceiveMaximum uint16
 
 	// Proxy is the URL of an HTTP or SOCKS5 proxy to connect through; empty for none. The password

@@ -2,7 +2,6 @@ package config
 
 import (
 	"cmp"
-	"math"
 	"os"
 	"strings"
 )
@@ -93,7 +92,6 @@ func (p *parser) finishBridges() {
 			b.Version, b.NegotiatesVersion = 5, true
 		}
 		b.LocalCleanSession = choose(b.CleanSession, b.localClean)
-		b.ReceiveMaximum = cmp.Or(b.ReceiveMaximum, p.cfg.MaxInflightMessages, math.MaxUint16)
 		p.nameClient()
 		p.checkBridge()
 		p.cfg.Bridges = append(p.cfg.Bridges, b.Bridge)

@@ -43,7 +43,7 @@ func TestTheDefaultsOfABridge(t *testing.T) {
 		IdleTimeout: time.Minute, Threshold: 10, KeepAlive: 60,
 		Restart:       config.BridgeRestart{Base: 5 * time.Second, Cap: 30 * time.Second},
 		Notifications: true, NotificationTopic: "$SYS/broker/connection/" + host + ".x/state",
-		AttemptUnsubscribe: true, OutgoingRetain: true, MaxTopicAlias: 10, ReceiveMaximum: 20,
+		AttemptUnsubscribe: true, OutgoingRetain: true, MaxTopicAlias: 10,
 		SessionExpiry: math.MaxUint32, MaxQueuedMessages: -1,
 	}
 	if got := minimal(t); !reflect.DeepEqual(got, want) {

@@ -150,7 +150,8 @@ var bridgeOptions = []Option{
 	},
 	bridgeNumber("bridge_receive_maximum", 1, math.MaxUint16, "messages", "",
 		"With MQTT 5.0, the number of QoS 1 and 2 messages that the remote broker may send "+
-			"before the bridge acknowledges them. Default: the value of max_inflight_messages.",
+			"before the bridge acknowledges them. Default: max_inflight_messages if that is "+
+			"written, or 1,024.",
 		func(b *Bridge) *uint16 { return &b.ReceiveMaximum }),
 	{
 		Name: "bridge_reload_type", Kind: Word, Words: []string{"lazy", "immediate"},

@@ -179,7 +179,8 @@ var globalOptions = []Option{
 			"protocol's limit. If this line is written, or the program runs under the name "+
 			"mosquitto, the value is also the Receive Maximum, which limits what a 5.0 client "+
 			"sends. Otherwise that is 65,535, or one for each 4 KiB of memory_limit if that is "+
-			"less, but at least 1,024.",
+			"less, but at least 1,024. Without this line, the window of a bridge with MQTT 5.0 "+
+			"grows to 1,024.",
 		func(c *Config) *uint16 { return &c.MaxInflightMessages }).lowest(),
 	brokerNumber("max_keepalive", 0, 65535, "seconds", "0",
 		"The maximum keep alive; 0 for no limit. If a client asks for more, or for none, the "+

@@ -243,7 +243,9 @@ func (b *bridge) connectPacket(bit bool) mqtt.Connect {
 		if !c.CleanSession {
 			p.Properties.SetSessionExpiry(c.SessionExpiry)
 		}
-		p.Properties.SetReceiveMaximum(c.ReceiveMaximum)
+		if c.ReceiveMaximum > 0 {
+			p.Properties.SetReceiveMaximum(c.ReceiveMaximum)
+		}
 		if c.MaxTopicAlias > 0 {
 			p.Properties.SetTopicAliasMaximum(c.MaxTopicAlias)
 		}

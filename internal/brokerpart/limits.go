@@ -49,20 +49,27 @@ func limits(cfg *config.Config) broker.Limits {
 			*n = broker.None
 		}
 	}
+	if !isWindowChosen(cfg) {
+		limits.MaxBridgeInflight = broker.DefaultBridgeInflight
+	}
 	if cfg.MaxQueuedMessages == config.BoundedByRoom {
 		limits.MaxQueuedMessages = 0
 	}
 	return limits
 }
 
+// isWindowChosen reports whether max_inflight_messages is written, or a program has changed its
+// field without a line.
+func isWindowChosen(cfg *config.Config) bool {
+	return cfg.Origin("max_inflight_messages", -1) != config.Origin{} ||
+		cfg.MaxInflightMessages != config.Default().MaxInflightMessages
+}
+
 // receiveMaximum returns how many messages a client of MQTT 5.0 may have in flight to the broker.
 // By default that is as many as with earlier versions, because some libraries ignore the limit.
 func receiveMaximum(cfg *config.Config) uint16 {
-	// A program may have changed the field without a line.
-	isChosen := cfg.Origin("max_inflight_messages", -1) != config.Origin{} ||
-		cfg.MaxInflightMessages != config.Default().MaxInflightMessages
 	switch {
-	case isChosen || cfg.AsMosquitto:
+	case isWindowChosen(cfg) || cfg.AsMosquitto:
 		return cmp.Or(cfg.MaxInflightMessages, math.MaxUint16)
 	case cfg.MemoryLimit > 0:
 		return uint16(min(max(cfg.MemoryLimit/memoryPerPacketID, 1024), math.MaxUint16))

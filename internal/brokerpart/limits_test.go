@@ -59,3 +59,17 @@ func TestTheReceiveMaximumIsWideUnlessItIsChosen(t *testing.T) {
 		}
 	}
 }
+
+func TestTheWindowOfABridgeIsWideUnlessItIsChosen(t *testing.T) {
+	t.Parallel()
+	const followsMaxInflight = 0
+	for line, want := range map[string]int{
+		"": broker.DefaultBridgeInflight, "max_inflight_messages 20": followsMaxInflight,
+	} {
+		cfg := nodetest.OnSocket(t, line).Parse(t)
+		cfg.AsMosquitto = true // The container image runs under that name.
+		if got := limits(cfg).MaxBridgeInflight; got != want {
+			t.Errorf("%q gives %d, want %d", line, got, want)
+		}
+	}
+}

@@ -42,7 +42,7 @@ var errNoAck = errors.New("the remote broker does not acknowledge a message")
 // A Flight is a message at QoS 1 or 2 that the other broker has not accepted yet.
 type Flight struct {
 	store.Delivery
-	pongs   int   // This is Flights.pongs when the message was sent last.
+	pongs   int   // So many PINGREQs had been sent when the message was sent last.
 	isDue   bool  // It must be sent again.
 	trouble error // This is why it had to be sent again: a reason code, errNoAck, or nil.
 }
@@ -91,7 +91,7 @@ func (fs *Flights) Add(d store.Delivery, now time.Time) {
 	if len(fs.all) == 0 {
 		fs.firstSince = now
 	}
-	fs.all = append(fs.all, Flight{Delivery: d, pongs: fs.pongs})
+	fs.all = append(fs.all, Flight{Delivery: d, pongs: fs.pongs + fs.pings})
 }
 
 // BeCareful lets only one message be in flight for a while.
@@ -182,7 +182,7 @@ func (fs *Flights) NextRetry() (f *Flight, at time.Time) {
 
 // Retried notes that the message of NextRetry has been sent again.
 func (fs *Flights) Retried() {
-	fs.all[0].isDue, fs.all[0].pongs = false, fs.pongs
+	fs.all[0].isDue, fs.all[0].pongs = false, fs.pongs+fs.pings
 	fs.due--
 }
 

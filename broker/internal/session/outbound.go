@@ -39,6 +39,7 @@ type used struct {
 	bytes   int64 // payload bytes of these
 	// uncertain is how often CountUncertain has returned true.
 	uncertain int32
+	wide      *wideWindow // It is nil unless Config.WidestWindow is above the window.
 
 	// deliveries that wait until the window is open; only for sessions that are not stored
 	queue       fifo.Queue[store.Delivery]
@@ -72,7 +73,7 @@ type flight struct {
 }
 
 // Room returns how many more QoS 1 and 2 messages may be sent now.
-func (o *Outbound) Room() int { return max(int(o.window)-o.InFlight(), 0) }
+func (o *Outbound) Room() int { return max(o.size()-o.InFlight(), 0) }
 
 // InFlight returns the number of messages that were sent and are not acknowledged.
 func (o *Outbound) InFlight() int {
@@ -104,7 +105,7 @@ func (o *Outbound) CanSend(id uint16) bool {
 	if u == nil {
 		return o.window > 0
 	}
-	if u.count >= int(o.window) || o.windowBytes > 0 && u.bytes >= o.windowBytes {
+	if u.count >= o.size() || o.windowBytes > 0 && u.bytes >= o.windowBytes {
 		return false
 	}
 	if u.head == len(u.flights) {
@@ -148,7 +149,7 @@ func (o *Outbound) Sent(d *store.Delivery, size int, state store.State) {
 // window of such deliveries has come before it.
 func (o *Outbound) CountUncertain() bool {
 	u := o.use()
-	if u.uncertain >= o.window {
+	if int(u.uncertain) >= o.widestSize() {
 		return false
 	}
 	u.uncertain++

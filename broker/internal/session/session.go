@@ -27,6 +27,8 @@ type Config struct {
 	Received       Received // QoS 2 messages that were received before the session was resumed
 	AliasMaximum   uint16   // number of topic aliases that the client may use
 	Window         int      // number of QoS 1 and 2 messages to the client that may be in flight
+	// WidestWindow is the number to which the window grows while the client acknowledges quickly.
+	WidestWindow int
 	// payload bytes in flight to the client; when they are reached, no other message is sent; 0: no
 	// limit
 	WindowBytes      int64
@@ -70,6 +72,9 @@ func New(c Config) *Session {
 	}
 	if c.Meter != nil {
 		s.use().meter = c.Meter
+	}
+	if c.WidestWindow > c.Window {
+		s.use().wide = &wideWindow{most: c.WidestWindow}
 	}
 	if len(c.Received) > 0 {
 		s.learn().received = c.Received
