@@ -271,7 +271,7 @@ func (cm *commit) release(bt *batch) {
 		noteCommitted(staged, &cm.tx)
 		defer pumpStaged(bt, staged)
 	}
-	cm.reportDrops()
+	cm.reportDrops(bt)
 	for _, g := range cm.grants {
 		g.end()
 	}
@@ -327,7 +327,7 @@ func (cm *commit) release(bt *batch) {
 //
 // A panic of an event must not prevent the acknowledgements, and must not end the goroutine of the
 // store.
-func (cm *commit) reportDrops() {
+func (cm *commit) reportDrops(bt *batch) {
 	defer func() {
 		if v := recover(); v != nil {
 			client := &Client{Partial: true}
@@ -349,9 +349,6 @@ func (cm *commit) reportDrops() {
 		case cmd.Dropped:
 			m := cmd.Delivery.Message
 			sub.overflowed(cm.env.options.Load())
-			if m.Retain {
-				sub.noteMissedRetained(m, &cmd.Delivery)
-			}
 			cm.env.drop(sub, DropQueueFull, m.Topic, m.ClientID)
 		case cmd.Void && isShared(&cmd.Delivery) && !cm.repeats(cmd):
 			// The session had ended. A command that is void only as a retry was delivered before.
@@ -360,6 +357,9 @@ func (cm *commit) reportDrops() {
 			if box := sub.mailbox.Load(); box != nil {
 				box.arrived(cmd.Ordinal, cmd.Delivery.Message)
 			}
+		}
+		if cm.mailboxes && cmd.Delivery.Message.Retain {
+			bt.noteCommittedChange(sub, cmd, cm.err)
 		}
 	}
 }

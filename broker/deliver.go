@@ -333,6 +333,7 @@ func (c *conn) pump(bt *batch) {
 		}
 		c.sess.Pop()
 	}
+	c.ns.role.drained(c, bt)
 	c.sendRetained(bt)
 	feedsOf(c).pump(bt)
 }

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/uniomq/unio/broker/internal/backlog"
 	"github.com/uniomq/unio/broker/internal/handshake"
 	"github.com/uniomq/unio/broker/internal/link"
 	"github.com/uniomq/unio/broker/internal/session"
@@ -38,13 +37,13 @@ type Link struct {
 	careful atomic.Bool   // messages leave one at a time
 	suspect atomic.Uint64 // ordinal of the oldest message without an answer
 	ends    atomic.Int64  // how many connections in a row have ended at it
-	// place is where the retained messages go on. The lock of the connection guards it.
-	place backlog.Place
+	// hasReadMarks says that the record has what an earlier run has left. Holding the session guards it.
+	hasReadMarks bool
 }
 
 // OpenLink opens the mailbox of a Link.
 func (b *Broker) OpenLink(ctx context.Context, o MailboxOptions) (*Link, error) {
-	l := &Link{mailbox: mailbox{o: o}}
+	l := &Link{mailbox: mailbox{o: o, record: new(link.Record)}}
 	release, err := b.openMailbox(ctx, &l.mailbox)
 	if err != nil {
 		return nil, err
@@ -196,9 +195,9 @@ type Peer struct {
 	Lost func(p *mqtt.Publish) bool
 	// MaxQoS, if it is set, returns the highest QoS for a message from the store. It must not wait.
 	MaxQoS func(m *store.Message) byte
-	// ResendsRetained, if it is set, selects the retained messages that are sent although the other
-	// broker has kept the session. It must not wait.
-	ResendsRetained func(topic string) bool
+	// Conflict, if it is set, is called for each retained message of the other broker that is not
+	// retained here, because this broker has changed its topic too. It must not wait.
+	Conflict func(topic string)
 	// Outgoing is called for each PUBLISH to the other broker. It may change p, for example its
 	// topic. The changes must be valid until the next call. It must not wait.
 	Outgoing func(p *mqtt.Publish)
@@ -248,6 +247,7 @@ type peer struct {
 	session *session.Outbound
 
 	sessionPresent bool // the other broker has kept the session
+	isUnio         bool // It has said so, and loses no retained message while it keeps the session.
 	// seconds between two packets to the other broker, at most; sent once, after CONNACK
 	keepAlive chan uint16
 	maxQoS    byte // that the other broker accepts
@@ -263,14 +263,8 @@ type peer struct {
 
 	subscribed    atomic.Bool // all SUBSCRIBEs are answered
 	resubscribing resubscribing
-	// queueEnd is the ordinal of the last message that was queued before the searches for retained
-	// messages began, until that has been sent. The lock of the connection guards it.
-	queueEnd uint64
-	// copies has the topics whose retained messages this connection has just put into the queue.
-	copies     map[string]bool
-	overtakers link.Overtakers
-	queued     queuedRetained
-	sentValues *link.SentValues // It is nil unless a transfer follows a queue.
+	// recordDue makes attend call tendRecord.
+	recordDue chan struct{}
 
 	sending
 	receiving
@@ -287,6 +281,7 @@ func (l *Link) Run(ctx context.Context, nc net.Conn, o Peer) error {
 	}
 	pe := &peer{
 		Peer: o, link: l, gone: make(chan struct{}), keepAlive: make(chan uint16, 1), maxQoS: 2,
+		recordDue: make(chan struct{}, 1),
 	}
 	pe.pace.PerSecond = o.MaxRate
 	pe.retryTimer, pe.paceTimer = time.NewTimer(time.Hour), time.NewTimer(time.Hour)
@@ -312,6 +307,7 @@ func (l *Link) Run(ctx context.Context, nc net.Conn, o Peer) error {
 	if !c.accepted() {
 		return c.closeCause()
 	}
+	defer l.mailbox.deleteObsoleteMarks()
 	return c.review()
 }
 
@@ -343,7 +339,10 @@ func (c linkConn) attend() {
 			c.sendWaiting()
 		case <-pe.paceTimer.C:
 			c.sendWaiting()
+		case <-pe.recordDue:
+			c.tendRecord(false)
 		case <-second.C:
+			c.tendRecord(true)
 			if cause := c.examine(); fmt.Sprint(cause) != reported && pe.Blocked != nil {
 				reported = fmt.Sprint(cause)
 				pe.Blocked(cause)
@@ -385,10 +384,18 @@ func (c linkConn) examine() error {
 }
 
 func (c linkConn) ping() {
+	bt := c.b.newBatch()
+	defer bt.finish(nil)
 	c.Lock()
+	defer c.Unlock()
+	if c.phase != session.Live {
+		return
+	}
+	if !c.peer.flights.AwaitsPong() {
+		c.peer.link.mailbox.record.Pinged(time.Now())
+	}
 	c.peer.flights.Pinged()
-	c.Unlock()
-	c.request(&mqtt.Pingreq{})
+	bt.packet(c.conn, &mqtt.Pingreq{})
 }
 
 // request sends a packet to the other broker.
@@ -469,6 +476,7 @@ func (c linkConn) connectPeer() (rest []byte, err error) {
 func (c linkConn) agree(ack *mqtt.Connack) (seconds uint16) {
 	pe, p := c.peer, &ack.Properties
 	pe.sessionPresent = !pe.link.lost.Load()
+	_, pe.isUnio = findBridgeProperty(p)
 	seconds = pe.Connect.KeepAlive
 	if p.Has(mqtt.PropServerKeepAlive) {
 		seconds = p.ServerKeepAlive // [MQTT-3.2.2-21]
@@ -496,6 +504,9 @@ func (c linkConn) takeMailbox() error {
 	defer b.sessions.Release(sub)
 	if sub.mailbox.Load() != box || sub.conn.Load() != nil {
 		return ErrLinkClosed
+	}
+	if err := c.fillRecord(); err != nil {
+		return err
 	}
 	if sub.Ref() != 0 {
 		c.expiry = store.ExpiryNever
@@ -540,7 +551,7 @@ func (c linkConn) takeMailbox() error {
 		}
 		id = before(id)
 	}
-	c.expectRetained(waiting)
+	box.record.Connected(box.o.TwoWay != nil, time.Now())
 	c.Lock()
 	c.joinTraces()
 	c.phase.Enter(session.Live)
@@ -636,6 +647,7 @@ func (c linkConn) handleAnswer(frame []byte, bt *batch) error {
 		c.reportReceived(&p)
 		c.Lock()
 		c.peer.flights.Ponged()
+		c.notePong()
 		c.Unlock()
 		c.resubscribe()
 		return c.unpark(bt)
@@ -654,39 +666,13 @@ func (c linkConn) handleAnswer(frame []byte, bt *batch) error {
 // prepare changes a PUBLISH to the other broker to what that broker accepts. It returns false if
 // that is not possible. A message that a newer one may have overtaken is sent, but not retained.
 func (pe *peer) prepare(p *mqtt.Publish, d *store.Delivery) bool {
-	if pe.noRetain || p.Retain && pe.isOvertaken(p.Topic, d) {
+	if pe.noRetain || p.Retain && d.Message != nil && pe.link.mailbox.record.IsOutdated(d) {
 		p.Retain = false
 	}
 	if pe.Outgoing != nil {
 		pe.Outgoing(p)
 	}
 	return pe.Fits == nil || pe.Fits(p)
-}
-
-// isOvertaken reports whether the newest retained message of a topic takes another way than d.
-func (pe *peer) isOvertaken(name []byte, d *store.Delivery) bool {
-	if m := d.Message; m != nil && isCopy(m) {
-		if len(m.Payload) == 0 {
-			return pe.overtakers.Newest(name) == link.ValueByShortcut
-		}
-		if d.Ordinal == 0 || pe.copies[m.Topic] {
-			return false // The copy has the newest value itself.
-		}
-	}
-	return pe.overtakers.IsOutdated(name, d.QoS > 0 || d.Ordinal != 0)
-}
-
-// wants lowers the QoS of a retained message to the other broker's maximum, and reports whether the
-// mailbox's Match accepts the message, no operator has dropped it, and the queue has not sent it.
-func (pe *peer) wants(s *backlog.Cursor, m *store.Message, qos byte) (byte, bool) {
-	box := &pe.link.mailbox
-	// The copy takes the way of the message that was dropped, or it could overtake older ones.
-	if s.IsForMissed {
-		return s.Options.QoS(), true
-	}
-	isMatched := box.o.Match == nil || box.o.Match(m, new(Memo))
-	isNeeded := !box.transfer.LeavesOut(m) && !pe.sentValues.Has(m)
-	return min(qos, pe.maxQoS), isMatched && isNeeded
 }
 
 // resume changes a delivery from the store to what the other broker still needs, and reports
@@ -703,8 +689,7 @@ func (pe *peer) resume(d *store.Delivery) bool {
 		pe.earlier--
 		pe.noteUnanswered()
 	}
-	pe.queued.noteTaken(d)
-	if pe.isOutdatedCopy(d) {
+	if !pe.needsCopy(d) {
 		pe.session.Skip(d)
 		return false
 	}

@@ -90,6 +90,9 @@ func (c linkConn) handleAck(frame []byte, bt *batch) error {
 		c.peer.acknowledged(a, out)
 	}
 	c.afterAck(bt, out)
+	if !c.peer.link.mailbox.record.IsEmpty() {
+		c.peer.recordChanged()
+	}
 	return nil
 }
 
@@ -123,6 +126,7 @@ func (c linkConn) handlePublish(frame []byte, bt *batch) error {
 	case c.b.options.Load().checkTopic(p.Topic) != nil:
 		c.dropIncoming(DropRefused, p.Topic)
 		code = mqtt.TopicNameInvalid
+	case !c.judgeIncoming(p):
 	default:
 		p.Retain = p.Retain && !c.b.options.Load().RefuseRetained
 		code, taken = c.admit(bt, p)
@@ -156,23 +160,8 @@ func (pe *peer) pumps(c *conn, bt *batch) bool {
 // not left yet. held says that d must wait for a retry, a limit or, with MaxRate, for the messages
 // that wait before it.
 func (pe *peer) outbound(bt *batch, d *store.Delivery) (early, held bool) {
-	if bt.message.retain {
-		delete(pe.copies, string(bt.message.topic))
-	}
 	d.QoS = min(d.QoS, pe.maxQoS)
-	switch {
-	case !d.Retain:
-	case d.QoS > 0:
-		pe.overtakers.NoteQueued(bt.message.topic)
-	case pe.ready:
-		pe.overtakers.NoteShortcut(bt.message.topic, bt.message.payload, pe.isIdle())
-	}
 	return !pe.ready, pe.holds(bt, d.QoS) || pe.MaxRate > 0 && pe.session.Waiting() > 0
-}
-
-// isIdle reports whether no message waits for its turn or for its answer.
-func (pe *peer) isIdle() bool {
-	return pe.link.mailbox.waiting() <= 0 && pe.session.Waiting() == 0 && len(pe.flights.All()) == 0
 }
 
 // changePeer calls change with the lock of the connection, if the session is that of a connected

@@ -10,18 +10,15 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-func injectRetained(t *testing.T, b *broker.Broker, topic, payload string, qos byte) {
+func injectRetained(t testing.TB, b *broker.Broker, topic, payload string, qos byte) {
 	t.Helper()
 	inject(t, b, &store.Message{Topic: topic, Payload: []byte(payload), QoS: qos, Retain: true})
 }
 
 // acceptInBubble is accept for a test in virtual time, where a missing packet must end the wait.
-// The Link sends all retained messages at each connect.
 func acceptInBubble(t *testing.T, link *broker.Link, ack mqtt.Connack) *otherBroker {
 	t.Helper()
-	peer := asBridge
-	peer.ResendsRetained = func(string) bool { return true }
-	r := accept(t, link, peer, ack)
+	r := accept(t, link, asBridge, ack)
 	if err := r.nc.SetDeadline(time.Now().Add(time.Minute)); err != nil {
 		t.Fatal(err)
 	}
@@ -29,10 +26,18 @@ func acceptInBubble(t *testing.T, link *broker.Link, ack mqtt.Connack) *otherBro
 	return r
 }
 
-// complete receives a message, and completes its exchange.
+// complete receives a message, and completes its exchange. It answers PINGREQs before it.
 func (r *otherBroker) complete(topic, payload string) *mqtt.Publish {
 	r.t.Helper()
-	p := r.receive(topic, payload)
+	got := r.read()
+	for _, isPing := got.(*mqtt.Pingreq); isPing; _, isPing = got.(*mqtt.Pingreq) {
+		r.send(&mqtt.Pingresp{})
+		got = r.read()
+	}
+	p, ok := got.(*mqtt.Publish)
+	if !ok || string(p.Topic) != topic || string(p.Payload) != payload {
+		r.t.Fatalf("got %v; want %q on %s", got, payload, topic)
+	}
 	switch p.QoS {
 	case 1:
 		r.send(&mqtt.Ack{Kind: mqtt.PUBACK, PacketID: p.PacketID})

@@ -32,6 +32,12 @@ func oneAtATime(hasSession bool) mqtt.Connack {
 	return ack
 }
 
+// ofUnio returns a CONNACK that says that the other broker is a Unio.
+func ofUnio(ack mqtt.Connack) mqtt.Connack {
+	ack.Properties.AddUser("unio-bridge", "")
+	return ack
+}
+
 func (r *otherBroker) takeOld(i int) {
 	r.t.Helper()
 	r.send(&mqtt.Ack{Kind: mqtt.PUBACK, PacketID: r.receive(numbered(i), "old").PacketID})
@@ -49,26 +55,39 @@ func TestACopyDoesNotFollowANewerMessageAtQoS0(t *testing.T) {
 	r.leave()
 }
 
-func TestAFirstTransferGoesOnNearTheInterruption(t *testing.T) {
-	t.Parallel()
-	const values, cutAt, chunk = 200, 70, 64
-	b, link := withRetained(t, values)
-	r := accept(t, link, asBridge, oneAtATime(false))
-	for i := range cutAt {
-		r.takeOld(i)
-	}
-	r.receive(numbered(cutAt), "old")
-	r.leave()
-	link.Close(false)
+func TestAFirstTransferGoesOnAtTheInterruption(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const values, cutAt = 200, 70
+		b, link := withRetained(t, values)
+		r := acceptInBubble(t, link, ofUnio(oneAtATime(false)))
+		for i := range cutAt {
+			r.takeOld(i)
+		}
+		r.receive(numbered(cutAt), "old")
+		r.leave()
+		link.Close(false)
+		synctest.Wait()
 
-	link = openLink(t, b, broker.MailboxOptions{Filters: toGet(1, "z/#")})
-	r = accept(t, link, asBridge, oneAtATime(true))
-	r.takeOld(cutAt)
-	for i := chunk; i < values; i++ {
-		r.takeOld(i)
-	}
-	r.sync()
-	r.leave()
+		link = openLink(t, b, broker.MailboxOptions{Filters: toGet(1, "z/#")})
+		r = acceptInBubble(t, link, ofUnio(oneAtATime(true)))
+		for i := cutAt; i < values; i++ {
+			r.takeOld(i)
+		}
+		r.expectNoMore()
+	})
+}
+
+func TestAUnioGetsAllValuesAgainOnlyIfItHasLostTheSession(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, link := withRetained(t, 1)
+		for _, hasSession := range []bool{false, true, false} {
+			r := acceptInBubble(t, link, ofUnio(oneAtATime(hasSession)))
+			if !hasSession {
+				r.takeOld(0)
+			}
+			r.expectNoMore()
+		}
+	})
 }
 
 func TestARetainedMessageThatAnOperatorHasDroppedIsNotSentAgain(t *testing.T) {
@@ -94,16 +113,13 @@ func TestAnInterruptedTransferSendsItsBeginningLast(t *testing.T) {
 	t.Parallel()
 	const values, chunk = 70, 64
 	_, link := withRetained(t, values)
-	peer := asBridge
-	peer.ResendsRetained = func(string) bool { return true }
-	r := accept(t, link, peer, oneAtATime(false))
+	r := accept(t, link, asBridge, oneAtATime(false))
 	for i := range chunk {
 		r.takeOld(i)
 	}
 	r.receive(numbered(chunk), "old")
 	r.leave()
-	r = accept(t, link, peer, oneAtATime(true))
-	r.takeOld(chunk)
+	r = accept(t, link, asBridge, oneAtATime(true))
 	for i := range values {
 		r.takeOld((chunk + i) % values)
 	}
@@ -124,7 +140,9 @@ func TestCopiesTakeNoRoomFromOtherMessages(t *testing.T) {
 		inject(t, b, &store.Message{Topic: "z/live", Payload: fmt.Append(nil, i), QoS: 1})
 	}
 	r = accept(t, link, asBridge, oneAtATime(true))
-	r.takeOld(0)
+	for i := range 30 {
+		r.takeOld(i)
+	}
 	for i := range limit {
 		r.send(&mqtt.Ack{Kind: mqtt.PUBACK, PacketID: r.receive("z/live", fmt.Sprint(i)).PacketID})
 	}
@@ -140,11 +158,9 @@ func TestEachTransferEndsOnALinkThatKeepsDropping(t *testing.T) {
 			inject(t, b,
 				&store.Message{Topic: "last", Payload: []byte("old"), QoS: 1, Retain: true})
 			link = openLink(t, b, broker.MailboxOptions{Filters: toGet(1, "z/#", "last")})
-			peer := asBridge
-			peer.ResendsRetained = func(string) bool { return true }
 			got := make(map[string]bool)
 			connectFor := func(messages int) {
-				r := accept(t, link, peer, oneAtATime(hasSession))
+				r := accept(t, link, asBridge, oneAtATime(hasSession))
 				for range messages {
 					p := r.read().(*mqtt.Publish)
 					got[string(p.Topic)] = true

@@ -52,19 +52,18 @@ func (pe *peer) tooFast() bool {
 // of d is d.Message or, if that is nil, bt.message.
 func (pe *peer) left(bt *batch, d *store.Delivery, size int) {
 	pe.pace.Count()
-	pe.link.mailbox.forgetDropped(bt, d)
-	if d.Retain && pe.sentValues != nil {
-		pe.noteValue(bt, d)
-	}
 	if pe.Sent != nil {
 		pe.Sent(size)
 	}
+	sent := *d
+	if sent.Message == nil && (d.QoS > 0 || bt.message.retain) {
+		sent.Message = bt.kept()
+	}
+	if sent.Message != nil && sent.Message.Retain {
+		pe.noteLeftChange(bt, &sent)
+	}
 	if d.QoS == 0 {
 		return
-	}
-	sent := *d
-	if sent.Message == nil {
-		sent.Message = bt.kept()
 	}
 	pe.flights.Add(sent, bt.now)
 	pe.noteUnanswered()
@@ -143,6 +142,8 @@ func (c linkConn) review() error {
 	c.Lock()
 	defer c.Unlock()
 	l, flights := c.peer.link, c.peer.flights.All()
+	c.noteAnswered()
+	l.mailbox.record.Disconnected()
 	for d := c.sess.Front(); d != nil; d = c.sess.Front() {
 		c.b.drop(c.sub, DropQueueFull, d.Message.Topic, d.Message.ClientID)
 		c.sess.Pop()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -38,6 +39,7 @@ type mailbox struct {
 
 	// Only a Link uses these. The copies of retained messages in its queue take no room from other
 	// messages.
+	record        *link.Record
 	transfer      link.Transfer
 	roomForCopies atomic.Int32
 }
@@ -78,6 +80,9 @@ type MailboxOptions struct {
 	Match func(m *store.Message, memo *Memo) bool
 	// Exempt, if it is set, reports whether a message is stored although the mailbox is full.
 	Exempt func(m *store.Message) bool
+	// TwoWay, if it is set, selects the topics that the other broker of a Link sends, too. Their
+	// retained messages are sent again only if this broker has changed them. It must not wait.
+	TwoWay func(topic string) bool
 	// Once says that the mailbox gets one copy of a message, even if several filters match.
 	Once bool
 	// StoreQoS0 says that messages at QoS 0 wait in the Store, too.
@@ -274,15 +279,15 @@ func (m *mailbox) subscribe() (known chan struct{}) {
 			m.b.router.removeSubscription(bt, m.sub, filter)
 		}
 	}
-	isLink, hasNew := m.consumer == nil && m.log == nil, false
-	if isLink && m.o.Stored {
+	isLink, hasNew := m.record != nil, false
+	if isLink {
 		m.recallTransfer()
 	}
 	for _, s := range m.o.subscriptions() {
 		has, ok := m.b.router.Find(m.sub, s.Filter)
 		// A Link sends the retained messages of new subscriptions to the other broker. After
 		// parking, which had removed the subscriptions, all of them are new.
-		if (!ok || wasParked) && isLink {
+		if (!ok || wasParked) && isLink && !slices.Contains(m.transfer.Known, s.Filter) {
 			m.transfer.Begin(s.Filter)
 			hasNew = true
 		}
@@ -290,7 +295,12 @@ func (m *mailbox) subscribe() (known chan struct{}) {
 			m.b.router.addSubscription(bt, m.sub, s)
 		}
 	}
-	if hasNew {
+	var filters []string
+	if isLink && !m.o.Stored {
+		filters = slices.Sorted(maps.Keys(wanted))
+	}
+	if hasNew || !slices.Equal(filters, m.transfer.Known) {
+		m.transfer.Known = filters
 		m.stageTransfer(bt)
 	}
 	// Without a cluster there is no other broker to wait for.

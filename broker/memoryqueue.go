@@ -20,10 +20,10 @@ func (c *conn) queueInMemory(bt *batch, d *store.Delivery) DropCause {
 			if !bt.o.DropOldest || d.Group != "" || !c.ns.hasClients() {
 				return DropQueueFull
 			}
-			c.dropOldestInMemory()
+			c.dropOldestInMemory(bt)
 		}
 	}
-	fate := bt.displace(d, bound.floor, c.waitingInMemory, c.dropOldestInMemory)
+	fate := bt.displace(d, bound.floor, c.waitingInMemory, func() { c.dropOldestInMemory(bt) })
 	if fate == delivered {
 		c.sess.Push(d, &c.b.unstoredQueues)
 	}
@@ -63,12 +63,10 @@ func (c *conn) memoryBound(o *Options) queueBound {
 }
 
 // dropOldestInMemory drops the message that has waited longest. The caller holds the lock of c.
-func (c *conn) dropOldestInMemory() {
+func (c *conn) dropOldestInMemory(bt *batch) {
 	d := *c.sess.Front()
 	c.sess.Pop()
-	if pe, isLink := c.ns.role.(*peer); isLink && d.Retain {
-		linkConn{c, pe}.noteMissedRetained(d.Message, &d)
-	}
+	bt.noteDroppedChange(c.sub, d)
 	c.b.drop(c.sub, DropQueueFull, d.Message.Topic, d.Message.ClientID)
 }
 

@@ -32,7 +32,9 @@ type message struct {
 	outbox store.Ref
 	// wasDelayed says that the message leaves DelayedLog.
 	wasDelayed bool
-	stored     *store.Message // the copy that kept has made; nil: there is none yet
+	// replaced is the retained message that this one has replaced on a broker that is alone.
+	replaced *store.Message
+	stored   *store.Message // the copy that kept has made; nil: there is none yet
 }
 
 // kept returns a copy of bt.message that stays valid after the batch. It makes the copy once, and

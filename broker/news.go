@@ -2,9 +2,11 @@ package broker
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"strings"
 
+	"github.com/uniomq/unio/broker/internal/link"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -63,31 +65,36 @@ func (c linkConn) isReplay(bt *batch, p *mqtt.Publish) bool {
 	return isEqual
 }
 
-// resentProperty is the user property with which a Link marks the retained messages that it sends
-// at a connect. Earlier versions of MQTT than 5.0 have no place for it.
-const resentProperty = "unio-resent"
-
-// takeResentMark removes that mark from a message, and reports whether it had one.
+// takeResentMark removes link.CopyProperty from a message, and reports whether it had one.
 func takeResentMark(p *mqtt.Publish) bool {
 	props := &p.Properties
 	if !p.Retain || !props.Has(mqtt.PropUser) {
 		return false
 	}
 	before := len(props.User)
-	props.User = slices.DeleteFunc(props.User,
-		func(u mqtt.UserProperty) bool { return string(u.Name) == resentProperty })
+	props.User = slices.DeleteFunc(props.User, isCopyProperty)
 	return len(props.User) < before
 }
 
-// routeResent is routePublish for a message that had the mark. It is a replay if it equals the
-// retained message, or clears a topic without one. If another node has the topic, it is news.
+// mayLookUpCopy reports whether routeResent may have to ask another node about bt.publish.
+func (c *conn) mayLookUpCopy(bt *batch) bool {
+	p := &bt.publish
+	return p.Retain && c.b.mode.inCluster() && p.Properties.Has(mqtt.PropUser) &&
+		slices.ContainsFunc(p.Properties.User, isCopyProperty)
+}
+
+func isCopyProperty(u mqtt.UserProperty) bool { return string(u.Name) == link.CopyProperty }
+
+// routeResent is routePublish for a message that had the mark. Nobody gets it if it equals the
+// retained message, or clears a topic without one. If it changes the expiry, it is a replay.
 func (c *conn) routeResent(bt *batch, p *mqtt.Publish, digest uint64) error {
-	name := string(p.Topic)
-	if has := c.b.Retained().Local().Get(name); has != nil {
-		bt.isReplay = bytes.Equal(has.Payload, p.Payload)
-	} else {
-		bt.isReplay = len(p.Payload) == 0 && !c.b.retained.shards.Lacks(name)
-	}
+	var err error
+	has := cmp.Or(c.b.Retained().Reporting(&err).Get(string(p.Topic)), new(store.Message))
+	bt.isReplay = err == nil && bytes.Equal(has.Payload, p.Payload)
 	defer func() { bt.isReplay = false }()
+	if bt.isReplay && has.Expires == 0 && !p.Properties.Has(mqtt.PropMessageExpiry) {
+		c.addAck(bt, p, digest, mqtt.Success)
+		return nil
+	}
 	return c.routePublish(bt, p, digest)
 }

@@ -115,11 +115,11 @@ func (c *conn) explainAlias(err error) error {
 }
 
 // publishMayWait reports whether bt.publish, a packet of size bytes, is no work for an event loop:
-// an Interceptor may block, a tenant's message has many subscribers, or the quota must ask another
-// node for the retained message that it replaces.
+// an Interceptor may block, a tenant's message has many subscribers, or another node must be asked
+// for the retained message that it replaces.
 func (c *conn) publishMayWait(bt *batch, size int) bool {
 	name := bt.publish.Topic
-	if bt.o.mayBlock(bt.o.delays.Target(c.mountTopic(bt, name)), size) {
+	if bt.o.mayBlock(bt.o.delays.Target(c.mountTopic(bt, name)), size) || c.mayLookUpCopy(bt) {
 		return true
 	}
 	if c.Meter != nil && c.charges().limitsFanOut() &&

@@ -131,17 +131,17 @@ func (*mailboxReceiver) Offer(bt *batch, s match, turn router.Turn) router.Outco
 	if s.Options&storesQoS0 != 0 {
 		minQoS = 1 // The store keeps only what must be settled.
 	}
-	fate = bt.sendUnlessStored(s, turn, minQoS)
-	if fate == pending {
-		if bt.delivery.Retain {
-			s.Key.changePeer(func(c linkConn) { c.peer.noteQueuedRetained(bt.message.topic) })
-		}
-		fate = bt.storeDelivery(s)
-	} else if bt.delivery.Retain && fate == delivered && len(bt.message.payload) == 0 {
-		bt.queueClearing(s)
+	var ofLink *mailbox
+	if bt.message.retain {
+		ofLink = bt.beginChange(s, minQoS)
 	}
-	if bt.message.retain && (fate == DropQueueFull || fate == DropBufferFull) {
-		s.Key.noteMissedRetained(bt.lentMessage(), &bt.delivery)
+	fate = bt.sendUnlessStored(s, turn, minQoS)
+	isStored := fate == pending
+	if isStored {
+		fate = bt.storeDelivery(s)
+	}
+	if ofLink != nil {
+		bt.endChange(ofLink, fate, isStored)
 	}
 	return outcomeOf(fate)
 }

@@ -28,7 +28,11 @@ type retainedMessages struct {
 // [MQTT-3.3.1-7]
 func (rm *retainedMessages) retain(bt *batch, m *message) {
 	kept := bt.kept()
-	fresh, changed := rm.Put(kept)
+	fresh, old := rm.Put(kept)
+	changed := fresh != nil || old != nil
+	if old != nil {
+		m.replaced = old.Message
+	}
 	// A clearing that finds nothing may rest on an earlier one that is not synced yet, so its
 	// acknowledgement needs a write, too. $SYS describes the running broker, and is not stored.
 	if (changed || m.qos > 0) && !systopic.IsSys(m.topic) {

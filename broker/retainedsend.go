@@ -89,19 +89,17 @@ func (c *conn) takeBacklog() (left []*backlog.Cursor) {
 // for the search. The caller holds the lock of c.
 func (c *conn) sendRetained(bt *batch) {
 	bl := c.backlog()
-	if !bl.IsReady(c.cursor) || c.ns.role.defersRetained(c) {
+	if !bl.IsReady(c.cursor) {
 		return
 	}
 	if bl.AwaitsSuback() && c.b.mode.inCluster() {
 		return // Until SUBACK, messages that were routed without the subscription may be retained.
 	}
-	c.ns.role.sentRetained(bt, bl)
 	out := &bt.retainedOutput
 	chunk := chunkOf(c.sub.clientBound(bt.o).assured())
 	*out = retainedOutput{c: c, bt: bt, maxCommands: bt.commands() + chunk}
 	if isDone := bl.Send(out, &bt.search); isDone {
 		c.waits.backlog = nil // An idle connection does not keep its memory.
-		c.ns.role.sentRetained(bt, bl)
 	}
 	*out = retainedOutput{}
 }
@@ -125,9 +123,8 @@ func (o *retainedOutput) Take(cursor *backlog.Cursor, e *retained.Entry) bool {
 	if !isWanted {
 		return true
 	}
-	isQueued := o.c.sub.Ref() != 0 && qos > 0
-	o.delivery = cursor.Delivery(o.c.ns.role.retainedCopy(e.Message, isQueued), qos)
-	if isQueued {
+	o.delivery = cursor.Delivery(e.Message, qos)
+	if o.c.sub.Ref() != 0 && qos > 0 {
 		return o.enqueue()
 	}
 	return o.send()
@@ -152,11 +149,10 @@ func (o *retainedOutput) send() bool {
 	if d.QoS > 0 {
 		d.PacketID = c.sess.NextID()
 	}
-	// The message waits for SUBACK, the window, a Link's turn, the account's buffers or the rate.
+	// The message waits for SUBACK, the window, the account's buffers or the rate.
 	switch {
 	case c.backlog().AwaitsSuback(),
 		d.QoS > 0 && !c.sess.CanSend(d.PacketID),
-		c.ns.role.holds(bt, d.QoS),
 		c.Meter != nil && c.charges().postpones(bt, c),
 		c.isOverRate(bt, len(d.Message.Payload)):
 		return false
@@ -215,15 +211,11 @@ func (c *conn) wantsRetained(bt *batch, s *backlog.Cursor, e *retained.Entry) (q
 		mount.Hides(c.ns.MountPoint, s.Filter, m.Topic) {
 		return 0, false
 	}
-	qos, ok = c.ns.role.wants(s, m, bt.o.deliveryQoS(m.QoS, s.Options))
-	if !ok || qos > 0 && s.IsTransferred && !c.ns.role.resends(m) {
-		return 0, false
-	}
 	if !c.b.sessions.mayStillPublish(bt, m, c.client) {
 		c.b.drop(c.sub, DropUnauthorized, m.Topic, m.ClientID)
 		return 0, false
 	}
-	return qos, true
+	return bt.o.deliveryQoS(m.QoS, s.Options), true
 }
 
 // stagedRetained are retained messages that a transaction puts into the queue of a connection.
@@ -255,9 +247,6 @@ func pumpStaged(bt *batch, staged []stagedRetained) {
 // queueRest puts the retained messages that were not sent yet into the queue of the session, as far
 // as the queue has space. It is called when the connection has ended.
 func (c *conn) queueRest(bt *batch, left []*backlog.Cursor) {
-	if c.ns.role.hello() != nil {
-		return // The next connection of a Link sends them.
-	}
 	limit := cmp.Or(bt.o.MaxQueuedMessages, restSteps)
 	bt.search.Steps = restSteps
 	defer func() { bt.search.Steps = searchSteps() }()

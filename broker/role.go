@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"github.com/uniomq/unio/broker/internal/backlog"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -30,16 +29,8 @@ type role interface {
 	// the store was read.
 	resume(d *store.Delivery) bool
 	pulled(ordinal uint64)
-	// wants reports whether a retained message is sent, and at which QoS.
-	wants(s *backlog.Cursor, m *store.Message, qos byte) (byte, bool)
-	// resends reports whether it is sent although the other side has had its changes.
-	resends(m *store.Message) bool
-	// retainedCopy returns it as it is sent or queued.
-	retainedCopy(m *store.Message, isQueued bool) *store.Message
-	// defersRetained reports whether retained messages must wait. Then pump is called later.
-	// sentRetained says that all that the searches have found so far are sent.
-	defersRetained(c *conn) bool
-	sentRetained(bt *batch, searches *backlog.Backlog)
+	// drained is called when nothing waits in memory any more.
+	drained(c *conn, bt *batch)
 	// prepare adapts a PUBLISH, and reports whether it can be sent. left says that it was.
 	prepare(p *mqtt.Publish, d *store.Delivery) bool
 	left(bt *batch, d *store.Delivery, size int)
@@ -56,14 +47,6 @@ func (*server) holds(*batch, byte) bool                      { return false }
 func (*server) outbound(*batch, *store.Delivery) (_, _ bool) { return false, false }
 func (*server) resume(*store.Delivery) bool                  { return true }
 func (*server) pulled(uint64)                                {}
-func (*server) resends(*store.Message) bool                  { return false }
-func (*server) defersRetained(*conn) bool                    { return false }
-func (*server) sentRetained(*batch, *backlog.Backlog)        {}
+func (*server) drained(*conn, *batch)                        {}
 func (*server) prepare(*mqtt.Publish, *store.Delivery) bool  { return true }
 func (*server) left(*batch, *store.Delivery, int)            {}
-
-func (*server) wants(_ *backlog.Cursor, _ *store.Message, qos byte) (byte, bool) {
-	return qos, true
-}
-
-func (*server) retainedCopy(m *store.Message, _ bool) *store.Message { return m }

@@ -237,6 +237,9 @@ func (st *sessionTable) leave(sub *subscriber, c *conn) {
 	}
 	sub.limits.Load().chargeWill(c, w)
 	now := time.Now()
+	if sub.Ref() == 0 && sub.linkMailbox() != nil {
+		return // The Link must learn which retained messages change until its next connection.
+	}
 	if sub.Ref() == 0 || c.expiry == 0 {
 		st.mode.endWill(c, sub, w)
 		st.removeSession(sub, c)

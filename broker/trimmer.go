@@ -275,10 +275,6 @@ func (t *trimmer) dropUnsent(
 			return false
 		case c != nil:
 			c.cursor = d.Ordinal
-			if pe, isLink := c.ns.role.(*peer); isLink && d.Retain {
-				pe.queued.noteTaken(&d)
-				linkConn{c, pe}.noteMissedRetained(d.Message, &d)
-			}
 		case box != nil && box.consumer != nil && !box.consumer.skip(d.Ordinal):
 			continue
 		}
@@ -308,6 +304,7 @@ func (t *trimmer) dropUnsent(
 			long.spared++
 			continue
 		}
+		bt.noteDroppedChange(sub, d)
 		sub.overflowed(bt.o)
 		t.drop(sub, DropQueueFull, d.Message.Topic, d.Message.ClientID)
 	}

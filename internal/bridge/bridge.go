@@ -42,7 +42,7 @@ type bridge struct {
 	stop context.CancelFunc
 	done sync.WaitGroup
 
-	// replaced if its session has ended with a connection; nil: the bridge does not run here
+	// link is nil if the bridge does not run here.
 	link atomic.Pointer[broker.Link]
 
 	// outdated is set while a reload has other settings for the bridge, which wait for the end of
@@ -52,7 +52,6 @@ type bridge struct {
 	// Only the goroutine of the bridge uses these.
 	former  topics // removed lines: see recallTopics
 	address int    // index of the address to connect to
-	ended   bool   // the session at this broker has ended with the last connection
 	// the other broker has accepted the last connection; set before broker.Link.Run returns
 	accepted bool
 	// needs311 has the addresses that have accepted MQTT 3.1.1 right after they had refused 5.0.
@@ -154,7 +153,6 @@ func (b *bridge) leave() {
 	b.status.forgetOutage()
 	b.hide(b.cfg.NotificationTopic)
 	b.hide(b.cfg.NotificationTopic + "/reason")
-	b.ended = false
 }
 
 // refuses reports whether the bridge runs here, and refuses messages because its queue is full.
@@ -177,6 +175,7 @@ func (b *bridge) mailbox() broker.MailboxOptions {
 				store.Subscription{Filter: l.Local + l.Pattern, Options: byte(options)})
 		}
 	}
+	o.TwoWay = b.topics.twoWay()
 	o.Match = b.withoutOwnState(o.Filters)
 	if b.cluster != nil {
 		o.Filled = b.cluster.Filled

@@ -89,13 +89,7 @@ func isClosed(err error) bool { return errors.Is(err, io.EOF) || errno.Is(err, s
 
 // connect runs one connection, until its end.
 func (b *bridge) connect(ctx context.Context, m manner) error {
-	if b.accepted = false; b.ended {
-		b.link.Load().Close(false)
-		if err := b.open(ctx); err != nil {
-			return err
-		}
-		b.ended = false
-	}
+	b.accepted = false
 	a := b.cfg.Addresses[b.address]
 	name := net.JoinHostPort(a.Host, strconv.Itoa(int(a.Port)))
 	b.status.dial(name)
@@ -113,9 +107,7 @@ func (b *bridge) connect(ctx context.Context, m manner) error {
 	defer watch.Wait()
 	defer cancel(nil)
 	watch.Go(func() { b.watch(ctx, cancel) })
-	err = b.link.Load().Run(ctx, nc, b.peer(name, m))
-	b.ended = b.accepted && b.cfg.LocalCleanSession
-	return err
+	return b.link.Load().Run(ctx, nc, b.peer(name, m))
 }
 
 // answers reports whether a broker is at an address. A proxy accepts connections even if none is.
@@ -151,8 +143,8 @@ func (b *bridge) peer(address string, m manner) broker.Peer {
 		Connect: b.connectPacket(m == withBit), Username: b.cfg.LocalUsername,
 		MaxPacketSize: b.cfg.MaxPacketSize, MaxRate: b.cfg.MaxMessageRate, Fits: b.fits,
 		Incoming: b.incoming, Lost: b.hasNoPlace, Outgoing: newOutgoing(b),
-		ResendsRetained: b.resendsRetained,
-		MaxQoS:          func(m *store.Message) byte { return b.topics.maxQoS(m.Topic) },
+		Conflict: b.noteConflict,
+		MaxQoS:   func(m *store.Message) byte { return b.topics.maxQoS(m.Topic) },
 		Accepted: func(ack *mqtt.Connack) error {
 			if m == probing {
 				return errProbed

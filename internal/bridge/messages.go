@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -68,12 +67,12 @@ func newOutgoing(b *bridge) func(p *mqtt.Publish) {
 	}
 }
 
-// resendsRetained reports whether a retained message is sent at each connect. One that the other
-// broker may also send is not, because it could replace a newer value there.
-func (b *bridge) resendsRetained(name string) bool {
-	return !slices.ContainsFunc(b.topics, func(l config.BridgeTopic) bool {
-		return l.In && topic.Match(l.Local+l.Pattern, name)
-	})
+// noteConflict counts a retained message of the other broker that has lost against a local one.
+func (b *bridge) noteConflict(name string) {
+	if b.status.conflicts.Add(1) == 1 {
+		b.warn("both brokers have changed the retained message of %q, and both now have the value of "+
+			"this one. Further conflicts are only counted", name)
+	}
 }
 
 // fits reports whether a message to the other broker is within the limits of the bridge.

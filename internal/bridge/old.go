@@ -47,6 +47,13 @@ func remember(s store.Store, id, name string, has bool) error {
 		tx.Delete(table, id)
 		tx.Delete(format.BridgeTopicsTable, id)
 		tx.Delete(format.BridgeTransferTable, id)
+		marks := store.Range{Table: format.BridgeMarkTable, Prefix: id + "\x00"}
+		if err := s.Scan(marks, func(key string, _ []byte) bool {
+			tx.Delete(marks.Table, key)
+			return true
+		}); err != nil {
+			return err
+		}
 	}
 	s.Commit(tx)
 	return <-done

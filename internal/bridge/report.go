@@ -93,7 +93,7 @@ func (r *Status) numbers() map[string]string {
 		"bytes/received": count(r.BytesIn), "bytes/sent": count(r.BytesOut),
 		"connections": count(r.Connections), "failures": count(r.Failures),
 		"resent": count(r.Resent), "rejected": count(r.Rejected), "ignored": count(r.Ignored),
-		"retried": count(r.Retried),
+		"retried": count(r.Retried), "conflicts": count(r.Conflicts),
 	}
 	for cause, n := range r.Dropped {
 		all["dropped/"+strings.ReplaceAll(cause, " ", "_")] = count(n)

@@ -90,7 +90,7 @@ func TestRetainedValuesFollowTheQueue(t *testing.T) {
 	}
 }
 
-func TestAFlowOfTheHubLeavesOutOnlyEqualValuesThatAreSentAgain(t *testing.T) {
+func TestTheHubLeavesOutOnlyEqualValuesThatAreSentAgain(t *testing.T) {
 	t.Parallel()
 	edge, hub := begin(t), begin(t)
 	news := make(chan string, 100)
@@ -113,7 +113,7 @@ func TestAFlowOfTheHubLeavesOutOnlyEqualValuesThatAreSentAgain(t *testing.T) {
 	edge.retain("z/1 same")
 	edge.retain("z/2 new")
 	edge.configure(to(hub, "x", 5, config.BridgeTopic{Pattern: "z/#", Out: true, QoS: 1}))
-	hub.expect("z/1 same", "z/2 old", "z/1 same", "z/2 new")
+	hub.expect("z/1 same", "z/2 old", "z/2 new")
 	edge.retain("z/1 same")
 	for _, want := range []string{"z/1 same", "z/2 old", "z/2 new", "z/1 same"} {
 		if got := testenv.Receive(t, news); got != want {
@@ -167,6 +167,25 @@ func TestTransfersKeepTheirFormat(t *testing.T) {
 		return now != nil
 	})
 	if was := golden.Read(t, "transfer-1.json", now); string(was) != string(now) {
+		t.Errorf("it is now %s", now)
+	}
+}
+
+func TestMarksKeepTheirFormat(t *testing.T) {
+	t.Parallel()
+	s := begin(t)
+	s.retain("a/1 old")
+	s.startUnconnected(to(s, "x", 5, config.BridgeTopic{Pattern: "a/#", In: true, Out: true}))
+	s.retain("a/1 new")
+	var now []byte
+	testenv.Until(t, "the mark is stored", func() bool {
+		return s.broker.Store().Scan(store.Range{Table: format.BridgeMarkTable},
+			func(key string, data []byte) bool {
+				now = fmt.Appendf(now, "%q %s\n", key, data)
+				return true
+			}) == nil && now != nil
+	})
+	if was := golden.Read(t, "marks-1.txt", now); string(was) != string(now) {
 		t.Errorf("it is now %s", now)
 	}
 }

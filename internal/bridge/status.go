@@ -65,6 +65,8 @@ type Status struct {
 	Retried int64 `json:"retried,omitempty"`
 	// Rejected are messages that were given up because the other broker has refused them.
 	Rejected int64 `json:"rejected"`
+	// Conflicts are retained messages of the other broker for topics that this one had changed, too.
+	Conflicts int64 `json:"conflicts,omitempty"`
 	// Dropped are messages that the bridge has not got, or has not sent, by their causes.
 	Dropped map[string]int64 `json:"dropped,omitempty"`
 	// Ignored are messages of the other broker that no topic line asks for.
@@ -83,7 +85,7 @@ type OldestMessage struct {
 // status collects the Status of a bridge.
 type status struct {
 	messagesIn, messagesOut, bytesIn, bytesOut atomic.Int64
-	resent, retried, rejected                  atomic.Int64
+	resent, retried, rejected, conflicts       atomic.Int64
 	ignored                                    tally
 	dropped                                    [broker.DropCauses]tally
 	// fallsBack is set if the attempt, or its connection, uses 3.1.1.
@@ -251,7 +253,7 @@ func (s *status) report(name string, got uint64, waiting int) Status {
 		MessagesIn: s.messagesIn.Load(), MessagesOut: s.messagesOut.Load(),
 		BytesIn: s.bytesIn.Load(), BytesOut: s.bytesOut.Load(), Connections: s.accepted,
 		Failures: s.failures, Resent: s.resent.Load(), Rejected: s.rejected.Load(),
-		Ignored: s.ignored.Load(), Retried: s.retried.Load(),
+		Ignored: s.ignored.Load(), Retried: s.retried.Load(), Conflicts: s.conflicts.Load(),
 		Fallback: s.state == Connected && s.fallsBack.Load(),
 	}
 	if s.cause != nil {

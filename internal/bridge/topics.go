@@ -134,6 +134,23 @@ func (t topics) maxQoS(name string) byte {
 	return max(ofAll, 1)
 }
 
+// twoWay returns a function that reports whether a line brings in a local topic, or nil if no line
+// brings in any.
+func (t topics) twoWay() func(name string) bool {
+	var filters []string
+	for _, l := range t {
+		if l.In {
+			filters = append(filters, l.Local+l.Pattern)
+		}
+	}
+	if len(filters) == 0 || !slices.ContainsFunc(t, func(l config.BridgeTopic) bool { return l.Out }) {
+		return nil
+	}
+	return func(name string) bool {
+		return slices.ContainsFunc(filters, func(f string) bool { return topic.Match(f, name) })
+	}
+}
+
 // in returns the name that a message of the other broker gets at this one. ok is false if no line
 // takes it from there.
 func (t topics) in(name string) (_ string, ok bool) {

@@ -28,7 +28,7 @@ import (
 var bookkeepingTables = []string{
 	format.ClockTable, format.FlowMailboxTable, format.FlowEditTable, format.BridgeMailboxTable,
 	format.BridgeTopicsTable, format.FlowBackfillTable, format.LogTable, format.RetiredTable,
-	format.BridgeTransferTable,
+	format.BridgeTransferTable, format.BridgeMarkTable,
 }
 
 // documentTables have the documents with what operators have created.

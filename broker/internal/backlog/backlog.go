@@ -14,11 +14,9 @@
 package backlog
 
 import (
-	"hash/crc32"
 	"slices"
 	"sync/atomic"
 
-	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
 )
 
@@ -80,45 +78,6 @@ func (b *Backlog) Find(filter string) *Cursor {
 
 // IsEmpty reports whether all searches have ended. b may be nil.
 func (b *Backlog) IsEmpty() bool { return b == nil || len(b.cursors) == 0 }
-
-// Untransferred returns the position from which the transfer of a filter goes on. It returns false
-// if that has ended.
-func (b *Backlog) Untransferred(filter string) (position string, isOpen bool) {
-	c := b.Find(filter)
-	if c == nil || c.IsTransferred {
-		return "", false
-	}
-	if c.start != "" && !c.hasWrapped && !c.isBeginningTransferred {
-		return "", true
-	}
-	return c.position.Position()
-}
-
-// A Place is a position in the search for a filter.
-type Place struct{ Filter, Position string }
-
-// Place returns where the searches go on. It is zero if they have ended.
-func (b *Backlog) Place() Place {
-	for _, c := range b.cursors {
-		if position, more := c.position.Position(); more {
-			return Place{c.Filter, position}
-		}
-	}
-	return Place{}
-}
-
-// maxSearches is the number of searches from which AddMissed adds none.
-const maxSearches = 1 << 16
-
-// AddMissed starts a search for the topic of a retained message that the session has not got. It
-// finds only that message, and nothing if a different one has replaced it. s needs no Filter.
-func (b *Backlog) AddMissed(s Subscription, m *store.Message) {
-	s.Filter = m.Topic
-	if len(b.cursors) < maxSearches || b.byFilter[s.Filter] != nil {
-		c := b.Add(s)
-		c.IsForMissed, c.missedSum = true, crc32.ChecksumIEEE(m.Payload)
-	}
-}
 
 // MarkEnding records that the client has unsubscribed from a filter, and reports whether messages
 // for it may be left. They are still sent until End. So a client that sends SUBSCRIBE and

@@ -1,7 +1,6 @@
 package backlog
 
 import (
-	"hash/crc32"
 	"slices"
 
 	"github.com/uniomq/unio/broker/internal/lookup"
@@ -18,12 +17,6 @@ type Subscription struct {
 	ID      uint32
 	// Serial is the number of the newest retained message that the client has not got live.
 	Serial uint64
-	// IsTransferred says that the session has got the messages at QoS 1 and 2 through its queue.
-	IsTransferred bool
-	// IsForMissed says that the search comes from Backlog.AddMissed. missedSum is then the CRC-32
-	// of the payload.
-	IsForMissed bool
-	missedSum   uint32
 }
 
 // Delivery returns the delivery of a retained message to the subscription [MQTT-3.3.1-8].
@@ -38,39 +31,6 @@ type Cursor struct {
 	number   int   // This is Backlog.begun, with this search.
 	isEnding bool  // The client has unsubscribed, and has not got UNSUBACK yet.
 	page     *page // It has the next messages, from position on, and may be nil.
-	// A search that has begun at start ends with the names before it, when it has wrapped.
-	start      string
-	hasWrapped bool
-	// isBeginningTransferred is IsTransferred for the names before start.
-	isBeginningTransferred bool
-}
-
-// BeginAt makes a new search go on where an earlier one was interrupted, at a position from
-// Backlog.Untransferred or Backlog.Place. It does nothing for an empty position.
-func (c *Cursor) BeginAt(position string, isBeginningTransferred bool) {
-	c.start, c.isBeginningTransferred = position, isBeginningTransferred
-	if position != "" {
-		c.position.Back(position)
-	}
-}
-
-// wrap turns to the names before the start, if there may be any, and reports whether it has.
-func (c *Cursor) wrap() bool {
-	if c.start == "" || c.hasWrapped {
-		return false
-	}
-	c.position, c.page = topic.NewCursor(c.Filter), nil
-	c.hasWrapped, c.IsTransferred = true, c.isBeginningTransferred
-	return true
-}
-
-// leavesOut reports whether a message is not the missed one, or whether the search has found its
-// name before it has wrapped.
-func (c *Cursor) leavesOut(m *store.Message) bool {
-	if c.IsForMissed {
-		return crc32.ChecksumIEEE(m.Payload) != c.missedSum
-	}
-	return c.hasWrapped && topic.Compare(m.Topic, c.start) >= 0
 }
 
 // page has messages of other brokers.

@@ -1,7 +1,6 @@
 package backlog
 
 import (
-	"slices"
 
 	"github.com/uniomq/unio/broker/internal/retained"
 	"github.com/uniomq/unio/internal/lib/sizes"
@@ -66,9 +65,6 @@ func (b *Backlog) Send(out Output, w *Work) (isDone bool) {
 			return false
 		case !hasSpace || !more && b.isStaged:
 			i++ // The cursor stays until the store has reported that the queue had space.
-		case !more && c.wrap():
-			// The other searches go first, because their messages have waited longer.
-			b.cursors = append(slices.Delete(b.cursors, i, i+1), c)
 		case !more:
 			b.remove(i)
 		}
@@ -83,7 +79,7 @@ func (b *Backlog) offer(out Output, c *Cursor, found []*retained.Entry) (hasSpac
 	from := out.Commands()
 	for _, e := range found {
 		// A topic is skipped if the client has got a newer message for it since this search began.
-		isDue := b.newer[e.Message.Topic] < c.number && !c.leavesOut(e.Message)
+		isDue := b.newer[e.Message.Topic] < c.number
 		if isDue && !out.Take(c, e) {
 			c.back(e.Message.Topic)
 			hasSpace = false

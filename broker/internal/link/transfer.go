@@ -1,21 +1,36 @@
 package link
 
 import (
+	"bytes"
 	"hash/crc32"
+	"slices"
 
+	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
 
-// A Transfer says which retained messages the other broker of a bridge still needs, and which it
+// A Mark says that the other broker may lack the retained message of a topic. It is a value of
+// format.BridgeMarkTable.
+type Mark struct {
+	// Replaced is that of the Change.
+	Replaced uint64 `json:"replaced"`
+}
+
+// A Transfer says which filters of a bridge are new, and which retained messages the other broker
 // must not get. It is a value of format.BridgeTransferTable. While the bridge has a connection, the
 // lock of that guards it.
 type Transfer struct {
-	// Filters has, by filter, the position from which its first transfer goes on.
+	// Filters has, as its keys, the filters whose topics all count as lacking at the next connect.
 	Filters map[string]string `json:"filters,omitempty"`
+	// Known has the filters of a mailbox that is not stored, and so cannot tell which are new.
+	Known []string `json:"known,omitempty"`
 	// Dropped has, by topic, the CRC-32 of a payload that an operator has dropped. A copy of it
 	// could block the bridge again.
 	Dropped map[string]uint32 `json:"dropped,omitempty"`
 }
+
+// IsEmpty reports whether the Transfer has nothing to store.
+func (t *Transfer) IsEmpty() bool { return len(t.Filters)+len(t.Known)+len(t.Dropped) == 0 }
 
 // Begin notes that the other broker needs all retained messages of a filter.
 func (t *Transfer) Begin(filter string) {
@@ -37,4 +52,26 @@ func (t *Transfer) LeaveOut(m *store.Message) {
 func (t *Transfer) LeavesOut(m *store.Message) bool {
 	sum, isDropped := t.Dropped[m.Topic]
 	return isDropped && crc32.ChecksumIEEE(m.Payload) == sum
+}
+
+// CopyProperty is the user property of a retained message that the other broker may have already.
+// Earlier versions of MQTT than 5.0 have no place for it.
+const CopyProperty = "unio-resent"
+
+var encodedCopyProperty = func() []byte {
+	var p mqtt.Properties
+	p.User = []mqtt.UserProperty{{Name: []byte(CopyProperty)}}
+	p.Set(mqtt.PropUser)
+	return p.AppendForwarded(nil)
+}()
+
+// IsCopy reports whether a message has come from Record.TakeLacking.
+func IsCopy(m *store.Message) bool { return bytes.HasSuffix(m.Properties, encodedCopyProperty) }
+
+func markAsCopy(m *store.Message) *store.Message {
+	marked := *m
+	if !IsCopy(m) {
+		marked.Properties = slices.Concat(m.Properties, encodedCopyProperty)
+	}
+	return &marked
 }

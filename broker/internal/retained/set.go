@@ -63,19 +63,19 @@ func (s *Set) Len() int { return Tree(s).Len() }
 func (s *Set) Serial() uint64 { return s.serial.Load() }
 
 // Put makes m the message of its topic, or clears the topic if the payload is empty. It returns the
-// new Entry, or nil. isChanged is false if there was nothing to clear.
-func (s *Set) Put(m *store.Message) (fresh *Entry, isChanged bool) {
+// new Entry and the one that it has replaced. Each may be nil.
+func (s *Set) Put(m *store.Message) (fresh, old *Entry) {
 	if len(m.Payload) == 0 {
 		old, found := Tree(s).Delete(m.Topic)
 		if found {
 			s.changed(m.Topic, old, nil)
 		}
-		return nil, found
+		return nil, old
 	}
 	fresh = &Entry{Message: m, Serial: s.serial.Add(1)}
-	old, _ := Tree(s).Set(m.Topic, fresh)
+	old, _ = Tree(s).Set(m.Topic, fresh)
 	s.changed(m.Topic, old, fresh)
-	return fresh, true
+	return fresh, old
 }
 
 // Add is Put for a topic without a message. It returns nil if the topic has one.

@@ -67,6 +67,10 @@ func (f Feature) Metrics() []metrics.Metric {
 		number("unio_bridge_messages_rejected_total", metrics.Counter, "",
 			"Messages discarded because the remote broker rejected them.",
 			func(b *bridge.Status) int64 { return b.Rejected }),
+		number("unio_bridge_conflicts_total", metrics.Counter, "",
+			"Retained messages of the remote broker that were not retained, because this broker "+
+				"had changed their topic too.",
+			func(b *bridge.Status) int64 { return b.Conflicts }),
 		from.Metric(metrics.Metric{
 			Name: "unio_bridge_messages_dropped_total", Kind: metrics.Counter,
 			Labels: []string{"bridge", "cause"},

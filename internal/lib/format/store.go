@@ -44,7 +44,7 @@ const (
 	BridgeTopicsTable = "bridge/topics"
 	BridgeTopics      = Version(1)
 
-	// The values have the filters whose retained messages the other broker has not all got yet.
+	// The values have the filters whose first connect is still to come.
 	BridgeTransferTable = "bridge/transfers"
 	BridgeTransfer      = Version(1)
 
@@ -81,6 +81,10 @@ const (
 	// The values are binary, and begin with their version.
 	FlowStateTable = "flow/states"
 	FlowState      = Version(1)
+
+	// The keys have the topics whose retained messages the other broker of a bridge may lack.
+	BridgeMarkTable = "bridge/marks"
+	BridgeMark      = Version(1)
 
 	ThingTables = "things/" // begins their names
 	Things      = Version(1)

@@ -1,0 +1,160 @@
+package link
+
+import (
+	"hash/crc32"
+	"time"
+)
+
+const (
+	// syncTime is after how long a broker is taken to have synced a message at QoS 0.
+	syncTime = 2 * time.Second
+	// The doubt ends after quietPongs answers to PINGREQ without a message between them, and after
+	// maxDoubt at the latest.
+	quietPongs, maxDoubt = 3, time.Minute
+)
+
+// exchange is what a Record knows about the latest connection.
+//
+// A connection begins in doubt. The other broker sends the changes that it has queued, and its
+// retained messages in answer to SUBSCRIBE. These may arrive long after it has acknowledged a newer
+// change of this broker, and nothing marks their end.
+type exchange struct {
+	connection int
+	began      time.Time
+	isInDoubt  bool
+	quiet      int       // So many answers to PINGREQ have come since the last message.
+	lastQuiet  time.Time // Answers that come in quick succession count as one.
+
+	pinged    time.Time     // This is when the PINGREQ has left whose answer comes next, or zero.
+	roundTrip time.Duration // This is the shortest time that an answer has taken.
+	answered  uint64        // The stored queue has nothing left up to this ordinal.
+}
+
+// Digest returns a sum of a payload that is never 0.
+func Digest(payload []byte) uint64 { return 1<<32 | uint64(crc32.ChecksumIEEE(payload)) }
+
+// Connected begins a connection. hasTwoWay says that some topics go both ways.
+func (r *Record) Connected(hasTwoWay bool, now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.exchange = exchange{connection: r.connection + 1, began: now, isInDoubt: hasTwoWay}
+	r.lastCopy = 0
+}
+
+// Disconnected notes that the changes that were sent past the stored queue may be lost.
+func (r *Record) Disconnected() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, s := range [...]stage{direct, unread, unsynced} {
+		for c := r.oldest(s); c != nil; c = r.oldest(s) {
+			r.makeLacking(c)
+		}
+	}
+}
+
+// AwaitsPong reports whether the answer to a PINGREQ that leaves now would confirm a change. isUrgent
+// says that the other broker may change its topic, and would be overruled until then.
+func (r *Record) AwaitsPong(now time.Time) (awaits, isUrgent bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	newest, c := r.byStage[unread].Back(), r.oldest(unsynced)
+	awaits = r.isInDoubt || newest != nil || c != nil && now.Sub(c.since) >= syncTime
+	return awaits, newest != nil && newest.Value.(*Change).IsTwoWay
+}
+
+// Pinged notes a PINGREQ that leaves while no other one awaits its answer. With a zero time, the
+// next answer confirms nothing.
+func (r *Record) Pinged(now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.pinged = now
+	for e := r.byStage[unread].Front(); e != nil; e = e.Next() {
+		e.Value.(*Change).isPinged = true
+	}
+}
+
+// Ponged notes a PINGRESP, which shows that the other broker has read what has left before the
+// PINGREQ. newest is the ordinal of the last message in the stored queue. isQuiet says that the other
+// broker has answered each SUBSCRIBE, and that none of its messages waits for room.
+func (r *Record) Ponged(newest uint64, isQuiet bool, now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	pinged := r.pinged
+	if pinged.IsZero() {
+		return
+	}
+	r.pinged = time.Time{}
+	if r.roundTrip == 0 || now.Sub(pinged) < r.roundTrip {
+		r.roundTrip = now.Sub(pinged)
+	}
+	for c := r.oldest(unsynced); c != nil && pinged.Sub(c.since) >= syncTime; {
+		r.deliver(c, newest)
+		c = r.oldest(unsynced)
+	}
+	for c := r.oldest(unread); c != nil && c.isPinged; c = r.oldest(unread) {
+		c.since = now
+		if c.IsTwoWay {
+			r.deliver(c, newest)
+		} else {
+			r.move(c, unsynced)
+		}
+	}
+	if isQuiet && now.Sub(r.lastQuiet) >= time.Second/2 {
+		r.quiet, r.lastQuiet = r.quiet+1, now
+	}
+	if r.isInDoubt && (r.quiet >= quietPongs || now.Sub(r.began) >= maxDoubt) {
+		r.endDoubt()
+	}
+}
+
+func (r *Record) endDoubt() {
+	r.isInDoubt = false
+	for e := r.byStage[delivered].Front(); e != nil; {
+		c := e.Value.(*Change)
+		e = e.Next()
+		if r.isSpent(c) {
+			r.remove(c)
+		}
+	}
+}
+
+// A Verdict says what becomes of a retained message of the other broker.
+type Verdict uint8
+
+// The verdicts.
+const (
+	// Accepted says that it is retained here.
+	Accepted Verdict = iota
+	// Replaced says that it is the replay of a value that this broker has replaced.
+	Replaced
+	// Conflict says that both brokers have changed its topic. The change of this one wins.
+	Conflict
+)
+
+// Judge is called for each message of the other broker, with the topic that it has here.
+func (r *Record) Judge(topic, payload []byte, isRetained bool, now time.Time) Verdict {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.quiet = 0
+	c := r.changes[string(topic)]
+	if !isRetained || c == nil || !c.IsTwoWay || c.isSuperseded || c.has(payload) {
+		return Accepted
+	}
+	digest := Digest(payload)
+	if r.isInDoubt && (digest == c.Replaced || digest == c.sentBefore) {
+		return Replaced
+	}
+	// What arrives sooner than an answer could was sent before the change has arrived.
+	hasCrossed := c.stage < unread || c.stage == unread && now.Sub(c.since) < r.roundTrip
+	if !hasCrossed && (!r.isInDoubt || c.connection == r.connection) {
+		c.isSuperseded = true
+		r.move(c, delivered)
+		return Accepted
+	}
+	// The other broker may have got the change first, and then needs it again.
+	c.Replaced, c.mustRepeat = digest, c.hasLeft && c.stage != lacking
+	if c.stage == lacking || c.stage == delivered {
+		r.makeLacking(c)
+	}
+	return Conflict
+}

@@ -1,0 +1,261 @@
+package broker
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/uniomq/unio/broker/internal/link"
+	"github.com/uniomq/unio/broker/internal/systopic"
+	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
+)
+
+// A Link keeps the retained messages of the other broker up to date with a link.Record. This file
+// tells the record what becomes of each change, and sends what it finds lacking. See ADR 175.
+
+// maxCopyBytes is about how much payload one transaction copies into the queue.
+const maxCopyBytes = 1 << 20
+
+// linkMailbox returns the mailbox of the session if it is that of an open Link, or nil.
+func (s *subscriber) linkMailbox() *mailbox {
+	if box := s.mailbox.Load(); box != nil && box.record != nil {
+		return box
+	}
+	return nil
+}
+
+// changeOf returns m as a change that the mailbox gets by a subscription.
+func (m *mailbox) changeOf(msg *store.Message, qos byte, id uint32) link.Change {
+	return link.Change{
+		Delivery: store.Delivery{Message: msg, QoS: qos, SubscriptionID: id, Retain: true},
+		IsTwoWay: m.o.TwoWay != nil && m.o.TwoWay(msg.Topic),
+	}
+}
+
+// beginChange is called before a mailbox is offered bt.message, which is retained. It returns the
+// mailbox if endChange must follow.
+func (bt *batch) beginChange(s match, minQoS byte) *mailbox {
+	options := mqtt.SubscribeOptions(s.Options)
+	box := s.Key.linkMailbox()
+	if box == nil {
+		isOfClosedLink := s.Key.mailbox.Load() == nil && options == options.Bridged() &&
+			!strings.HasPrefix(s.Key.key, flowIDs)
+		if isOfClosedLink && bt.mayMark() {
+			bt.stageMark(s.Key.key, bt.kept().Topic, link.Mark{})
+		}
+		return nil
+	}
+	c := box.changeOf(bt.kept(), max(bt.o.deliveryQoS(bt.message.qos, options), minQoS), s.ID)
+	if c.IsTwoWay {
+		c.Replaced = bt.replacedDigest(box.b)
+	}
+	box.record.Begin(c)
+	return box
+}
+
+// replacedDigest returns the link.Digest of the value that bt.message replaces, or 0.
+func (bt *batch) replacedDigest(b *Broker) uint64 {
+	old := bt.message.replaced
+	if b.mode.inCluster() { // There a message is retained after it was routed.
+		old = b.Retained().Local().Get(bt.kept().Topic)
+	}
+	if old == nil {
+		return 0
+	}
+	return link.Digest(old.Payload)
+}
+
+// endChange notes the fate of bt.message. isStored says that it was meant for the stored queue.
+func (bt *batch) endChange(box *mailbox, fate DropCause, isStored bool) {
+	way := wayOf(fate)
+	if way == link.Sent && isStored {
+		way = link.Queued
+	}
+	if mark, isNew := box.record.Routed(bt.kept(), way, bt.mayMark()); isNew {
+		bt.stageMark(box.o.ID, bt.kept().Topic, mark)
+	}
+}
+
+func wayOf(fate DropCause) link.Way {
+	switch fate {
+	case delivered:
+		return link.Sent
+	case DropQueueFull, DropBufferFull, DropStoreFull:
+		return link.Missed
+	default:
+		return link.Refused
+	}
+}
+
+// mayMark reports whether bt.message outlives a restart as a retained message.
+func (bt *batch) mayMark() bool { return !bt.message.unstored && !systopic.IsSys(bt.message.topic) }
+
+// noteDroppedChange is called for a delivery that a session has dropped for lack of room.
+func (bt *batch) noteDroppedChange(sub *subscriber, d store.Delivery) {
+	box := sub.linkMailbox()
+	if box == nil || !d.Message.Retain {
+		return
+	}
+	if mark, isNew := box.record.Dropped(d, !systopic.IsSys([]byte(d.Message.Topic))); isNew {
+		bt.stageMark(box.o.ID, d.Message.Topic, mark)
+	}
+}
+
+// noteCommittedChange is called for each Enqueue of a retained message, when its commit has ended.
+func (bt *batch) noteCommittedChange(sub *subscriber, cmd *store.Command, err error) {
+	box, m := sub.linkMailbox(), cmd.Delivery.Message
+	if box == nil {
+		return
+	}
+	if cmd.Dropped || err != nil && cmd.Ordinal == 0 {
+		bt.noteDroppedChange(sub, store.Delivery{Message: m})
+	} else { // A command that is void as a retry has no ordinal.
+		box.record.Committed(m, cmp.Or(cmd.Ordinal, box.newest.Load()))
+	}
+	if link.IsCopy(m) {
+		box.record.CopyCommitted(cmd.Ordinal)
+	}
+	if err == nil && (cmd.Dropped || link.IsCopy(m)) { // The queue may be empty by now.
+		sub.changePeer(func(c linkConn) { c.peer.paceTimer.Reset(0) })
+	}
+}
+
+// drained sends the changes that the other broker lacks, behind the queue.
+func (pe *peer) drained(c *conn, bt *batch) {
+	box := &pe.link.mailbox
+	if box.record.IsEmpty() {
+		box.roomForCopies.Store(0)
+		return
+	}
+	ref := c.sub.Ref()
+	if ref == 0 {
+		linkConn{c, pe}.sendCopiesDirectly(bt)
+		return
+	}
+	var buffer [1]store.Delivery
+	if len(c.b.store.Next(ref, c.cursor, buffer[:0])) > 0 || c.b.isFull() {
+		return
+	}
+	copies := box.record.TakeLacking(retainedChunk(), maxCopyBytes, c.cursor, true)
+	for _, d := range copies {
+		bt.enqueueWithin(c.sub, d, store.Limit{})
+		bt.commit.mailboxes = true
+	}
+	if len(copies) > 0 || box.waiting() <= 0 && !box.record.HasUnsentCopies(c.cursor) {
+		box.roomForCopies.Store(int32(len(copies)))
+	}
+}
+
+// sendCopiesDirectly is drained for a mailbox that is not stored.
+func (c linkConn) sendCopiesDirectly(bt *batch) {
+	record := c.peer.link.mailbox.record
+	for c.sess.CanSend(c.sess.NextID()) && !c.isOutputFull(bt) && !c.peer.holds(bt, 1) {
+		copies := record.TakeLacking(1, 1, 0, false)
+		if len(copies) == 0 {
+			return
+		}
+		d := &copies[0]
+		d.QoS, d.PacketID = min(d.QoS, c.peer.maxQoS), c.sess.NextID()
+		if !c.sendKept(bt, d) {
+			record.Routed(d.Message, link.Refused, false)
+		}
+	}
+}
+
+// needsCopy reports whether a delivery from the queue is no copy, or one that must be sent.
+func (pe *peer) needsCopy(d *store.Delivery) bool {
+	// The other broker may know the packet id of a delivery in any other state.
+	isUnsent := d.State == store.Queued && (!d.Uncertain || d.QoS < 2)
+	return !isUnsent || !link.IsCopy(d.Message) || pe.link.mailbox.record.NeedsCopy(d.Message)
+}
+
+// noteLeftChange is called for a retained message that has left. d has its Message.
+func (pe *peer) noteLeftChange(bt *batch, d *store.Delivery) {
+	box, name := &pe.link.mailbox, d.Message.Topic
+	if _, wasDropped := box.transfer.Dropped[name]; wasDropped {
+		delete(box.transfer.Dropped, name)
+		box.stageTransfer(bt)
+	}
+	// Some brokers retain a message at QoS 2 only at its PUBREL.
+	mayBeUndone := d.QoS < 2 && d.Ordinal == 0 && slices.ContainsFunc(pe.flights.All(),
+		func(f link.Flight) bool { return f.QoS == 2 && f.Retain && f.Message.Topic == name })
+	box.record.Left(d, mayBeUndone, bt.now)
+	if d.QoS == 0 && box.o.TwoWay != nil {
+		pe.recordChanged()
+	}
+}
+
+// recordChanged has attend call tendRecord soon.
+func (pe *peer) recordChanged() {
+	select {
+	case pe.recordDue <- struct{}{}:
+	default:
+	}
+}
+
+// noteAnswered tells the record how far the queue has been answered. The caller holds the lock of c.
+func (c linkConn) noteAnswered() {
+	record, ordinal := c.peer.link.mailbox.record, c.cursor
+	if flights := c.peer.flights.All(); len(flights) > 0 && flights[0].Ordinal > 0 {
+		ordinal = flights[0].Ordinal - 1
+	}
+	record.Answered(ordinal, time.Now())
+}
+
+// tendRecord sends what the record needs, and deletes the marks that it does not. isTick says that
+// a second has passed. More PINGREQs than that would make messages in flight look unanswered.
+func (c linkConn) tendRecord(isTick bool) {
+	pe := c.peer
+	box := &pe.link.mailbox
+	c.Lock()
+	c.noteAnswered()
+	awaits, isUrgent := box.record.AwaitsPong(time.Now())
+	isUrgent = isUrgent && len(pe.flights.All()) == 0 && pe.subscribed.Load()
+	mustPing := !pe.flights.AwaitsPong() && (awaits && isTick || isUrgent)
+	c.Unlock()
+	if mustPing {
+		c.ping()
+	}
+	if box.record.HasLacking() {
+		c.sendWaiting()
+	}
+	box.deleteObsoleteMarks()
+}
+
+// notePong tells the record of a PINGRESP. The caller holds the lock of c.
+func (c linkConn) notePong() {
+	pe := c.peer
+	if pe.flights.HasDue() && c.sub.Ref() == 0 { // The other broker has read it, but refused it.
+		pe.link.mailbox.record.Pinged(time.Time{})
+		return
+	}
+	isQuiet := pe.subscribed.Load() && !pe.waiting.Load()
+	pe.link.mailbox.record.Ponged(pe.link.mailbox.newest.Load(), isQuiet, time.Now())
+	pe.recordChanged()
+}
+
+// judgeIncoming keeps a message of the other broker from replacing a change of this one. It returns
+// false for one that nobody must get.
+func (c linkConn) judgeIncoming(p *mqtt.Publish) bool {
+	pe := c.peer
+	box := &pe.link.mailbox
+	if box.o.TwoWay == nil {
+		return true
+	}
+	if p.Retain && !box.record.IsEmpty() {
+		c.Lock()
+		c.noteAnswered()
+		c.Unlock()
+	}
+	verdict := box.record.Judge(p.Topic, p.Payload, p.Retain, time.Now())
+	if verdict == link.Conflict {
+		p.Retain = false
+		pe.recordChanged()
+		if pe.Conflict != nil {
+			pe.Conflict(string(p.Topic))
+		}
+	}
+	return verdict != link.Replaced
+}
