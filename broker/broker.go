@@ -100,7 +100,8 @@ func (b *Broker) connectParts() {
 	env.afterCommit = afterCommit{
 		putRetained:       func(m *store.Message) { b.retained.Put(m) },
 		reconcileRetained: b.retained.reconcile, trim: b.trimmer.add,
-		passOn: func(d store.Delivery) { b.orphans.add(0, []store.Delivery{d}, func() {}) },
+		noteGrowth: b.trimmer.pressures.noteGrowth,
+		passOn:     func(d store.Delivery) { b.orphans.add(0, []store.Delivery{d}, func() {}) },
 	}
 	b.connections.running = &b.wg
 	b.router = messageRouter{
@@ -134,6 +135,7 @@ func (b *Broker) connectParts() {
 	}
 	b.trimmer = trimmer{
 		environment: env, sessions: &b.sessions, added: make(chan struct{}, 1),
+		pressures: pressures{grown: make(chan struct{}, 1)},
 	}
 }
 

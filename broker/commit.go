@@ -73,6 +73,8 @@ type afterCommit struct {
 	reconcileRetained func([]retaining)
 	// trim has the queue of a session cut back to its bound.
 	trim func(*subscriber)
+	// noteGrowth says that some queue has got a message.
+	noteGrowth func()
 	// passOn gives a delivery for an ended session to another member of its shared subscription.
 	passOn func(store.Delivery)
 }
@@ -279,6 +281,9 @@ func (cm *commit) release(bt *batch) {
 		if sub.unchecked.Add(-1) == -1 {
 			cm.env.afterCommit.trim(sub)
 		}
+	}
+	if len(cm.queued) > 0 {
+		cm.env.afterCommit.noteGrowth()
 	}
 	if cm.err == nil && len(cm.retained) > 0 {
 		cm.env.afterCommit.reconcileRetained(cm.retained)

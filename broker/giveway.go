@@ -5,9 +5,9 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/limits/queueroom"
 	"github.com/uniomq/unio/store"
 )
@@ -22,17 +22,28 @@ const (
 	tightMargins, watchedMargins = 2, 16
 	// A quota has room while this part of the weight of its longest queue is free.
 	tightPartOfLongest = 4
-	// The pause between two weighings is at least so many times as long as one has taken.
-	weighingPauseRatio = 50
+	// While queues grow, they are weighed after each weighingPause, and pausePerSession more for each
+	// session. With enough room, the next look at it follows after idlePause.
+	weighingPause, pausePerSession, idlePause = 50 * time.Millisecond, 20 * time.Microsecond, time.Second
 )
 
 // pressures is what the trimmer remembers between two weighings.
 type pressures struct {
+	// hasGrown says that a stored queue has grown since the last one, and grown then has a value.
+	hasGrown atomic.Bool
+	grown    chan struct{}
+
+	// Only the trimmer's goroutine uses these.
 	ofDisk queueroom.Pressure
-	// lastFree was free on the disk at the last weighing.
-	lastFree int64
 	// ofTenants has the tenants with a long queue whose room is that of their quota.
 	ofTenants map[string]*queueroom.Pressure
+}
+
+// noteGrowth asks for a weighing. Any goroutine may call it.
+func (p *pressures) noteGrowth() {
+	if !p.hasGrown.Load() && p.hasGrown.CompareAndSwap(false, true) {
+		p.grown <- struct{}{} // It has room, because the flag is cleared after a receive.
+	}
 }
 
 // watchTenant has the queues of a tenant weighed from now on.
@@ -62,20 +73,19 @@ func (q weighedQueue) weight() int64 { return q.room.Medium.Weight(q.waiting) }
 // relievePressure weighs the queues where room is short, and cuts back those that must give way. It
 // returns the pause until the next call.
 func (t *trimmer) relievePressure() time.Duration {
-	p, disk, began := &t.pressures, t.storeRoom(t.options.Load()), time.Now()
+	p, disk := &t.pressures, t.storeRoom(t.options.Load())
+	p.hasGrown.Store(false)
 	margin := disk.Claimed
-	isWatched := disk.Medium == queueroom.Disk && disk.Free < watchedMargins*margin
-	if !isWatched {
-		p.ofDisk, p.lastFree = queueroom.Pressure{}, 0
+	weighsAll := disk.Medium == queueroom.Disk && disk.Free < watchedMargins*margin
+	if !weighsAll {
+		p.ofDisk = queueroom.Pressure{}
 	}
-	weighsAll := isWatched && disk.Free != p.lastFree // Otherwise nothing was written.
 	if !weighsAll && len(p.ofTenants) == 0 {
-		return clock.UntilSecond()
+		return idlePause
 	}
 
 	all, byTenant := t.weigh(disk.Medium, weighsAll)
 	if weighsAll {
-		p.lastFree = disk.Free
 		t.giveWay(all.long, p.ofDisk.Excess(all.total, tightMargins*margin-disk.Free))
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.ofTenants)) {
@@ -88,7 +98,7 @@ func (t *trimmer) relievePressure() time.Duration {
 		lack := longest.weight()/tightPartOfLongest - longest.room.Free
 		t.giveWay(w.long, p.ofTenants[name].Excess(w.total, lack))
 	}
-	return max(clock.UntilSecond(), weighingPauseRatio*time.Since(began))
+	return weighingPause + time.Duration(t.counters.sessions.Load())*pausePerSession
 }
 
 func byWeight(a, b weighedQueue) int {
@@ -133,6 +143,9 @@ func (t *trimmer) giveWay(long []weighedQueue, excess int64) {
 			left := t.check(q.sub, q.weight()-excess, &committed)
 			excess -= q.weight() - q.room.Medium.Weight(left)
 			committed.Wait() // The next look at the queue must not count the same messages.
+			if left != q.waiting {
+				t.pressures.noteGrowth() // Its ceiling has sunk, so it may have more to give.
+			}
 		}
 	}
 }

@@ -31,7 +31,7 @@ func trimChunk() int { return sizes.Choose("trimmed messages", 64, 2) }
 type trimmer struct {
 	*environment
 	sessions  *sessionTable
-	pressures pressures // Only run uses it.
+	pressures pressures
 
 	mu    sync.Mutex
 	grown map[*subscriber]bool
@@ -69,24 +69,31 @@ func (bt *batch) addSlack(sub *subscriber) {
 }
 
 func (t *trimmer) run() {
-	weighingDue := time.NewTimer(0)
-	defer weighingDue.Stop()
+	grown := t.pressures.grown
+	var paused <-chan time.Time
 	for {
 		select {
 		case <-t.ctx.Done():
 			return
-		case <-weighingDue.C:
-			weighingDue.Reset(t.relievePressure())
+		case <-grown:
+			grown, paused = nil, time.After(t.relievePressure())
+			continue
+		case <-paused:
+			grown, paused = t.pressures.grown, nil
 			continue
 		case <-t.added:
 		}
 		var committed sync.WaitGroup
+		watched := len(t.pressures.ofTenants)
 		for sub := range t.take() {
 			if t.ctx.Err() == nil {
 				t.check(sub, math.MaxInt64, &committed)
 			}
 		}
 		committed.Wait() // or the next round would count the same messages
+		if len(t.pressures.ofTenants) > watched {
+			grown, paused = t.pressures.grown, nil // A quota may be full before idlePause has ended.
+		}
 		clock.Sleep(t.ctx, trimPause)
 	}
 }
@@ -155,6 +162,12 @@ func (t *trimmer) check(sub *subscriber, mostKept int64, committed *sync.WaitGro
 	case isStuck: // The next round tries again, and the backstop must not follow the queue.
 		t.keep(long, c.weight)
 		long.backstop.CompareAndSwap(nil, new(room.Backstop(left)))
+	// The queue is at its floor, and larger messages have displaced smaller ones.
+	case room.Medium.Weight(left) > c.weight:
+		t.keep(long, c.weight)
+		backstop := room.Backstop(left)
+		backstop.Bytes = max(backstop.Bytes-(room.Medium.Weight(left)-c.weight), 1)
+		long.backstop.Store(&backstop)
 	default:
 		t.keep(long, room.Medium.Weight(left))
 		long.backstop.Store(new(room.Backstop(left)))

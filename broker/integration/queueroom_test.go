@@ -247,7 +247,7 @@ func TestAQueueKeepsItsFloorWithoutRoomAndGrowsWhenThereIsSome(t *testing.T) {
 func TestOnANearlyFullDiskTheLongestQueueGivesUpWhatOthersGain(t *testing.T) {
 	t.Parallel()
 	const margin, length, gained = 1 << 20, 3 * floor, floor / 2
-	volume := openVolume(t, t.TempDir(), 100*margin)
+	volume := openVolume(t, t.TempDir(), 3*margin)
 	volume.margin.Store(margin)
 	s := startSite(t, broker.Options{Store: volume})
 	s.leave("long")
@@ -256,32 +256,41 @@ func TestOnANearlyFullDiskTheLongestQueueGivesUpWhatOthersGain(t *testing.T) {
 	s.topic = "t"
 	s.publish(length)
 
-	// Each weighing asks the volume, so the second one begins after the first has seen a change.
-	setFree := func(free int64) {
-		volume.free.Store(free)
-		asked := volume.asked.Load()
-		testenv.Until(t, "the queues are weighed", func() bool {
-			return volume.asked.Load() > asked+weighingQuestions
-		})
-	}
-	setFree(3 * margin)
-	setFree(1) // Another program fills the disk.
-	if s.dropped() != 0 {
-		t.Fatalf("%d messages are dropped for another program", s.dropped())
-	}
+	// Each message leads to a weighing, which asks the volume for its room.
+	const probes = 5
 	s.topic = "u"
-	s.publish(gained)
-	s.sent = length
-	setFree(2)
-	testenv.Until(t, "the long queue has given way", func() bool { return s.dropped() == gained })
-	if s.queued("short") != gained {
-		t.Errorf("the short queue has %d messages", s.queued("short"))
+	for range probes {
+		asked := volume.asked.Load()
+		s.publish(1)
+		testenv.Until(t, "the queues are weighed", func() bool { return volume.asked.Load() > asked })
 	}
-	s.expectNewest(s.comeBack("long"), length-gained)
+	volume.free.Store(1) // Another program fills the disk, which alone takes nothing from a queue.
+	s.publish(gained)
+	testenv.Until(t, "the long queue has given way", func() bool { return s.dropped() >= gained })
+	if s.queued("short") != probes+gained || s.dropped() > probes+gained {
+		t.Errorf("the short queue has %d messages, and %d are dropped", s.queued("short"), s.dropped())
+	}
 }
 
-// weighingQuestions is how often a weighing with one long queue asks a volume for its room.
-const weighingQuestions = 2
+func TestAQueueAtItsFloorDoesNotFillTheDiskWithLargerMessages(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, broker.Options{Store: openVolume(t, t.TempDir(), 0)})
+	s.leave("q")
+	s.publish(floor)
+	s.publishUntilTrimmed("q", 1, floor)
+	large := &store.Message{Topic: "t", Payload: make([]byte, 100<<10), QoS: 1}
+	for range 50 {
+		dropped := s.dropped()
+		if err := s.PublishAndWait(t.Context(), large); err != nil {
+			t.Fatal(err)
+		}
+		testenv.Until(t, "a message is dropped", func() bool { return s.dropped() > dropped })
+	}
+	session, _ := s.Session("q", "")
+	if q, err := session.Queue(); err != nil || q.Bytes > 5<<19 || s.queued("q") != floor {
+		t.Errorf("the queue has %+v: %v", q, err)
+	}
+}
 
 func TestQueuesInMemoryLeaveRoomForOthersAndGiveItBack(t *testing.T) {
 	t.Parallel()

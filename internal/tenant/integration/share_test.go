@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
@@ -323,9 +322,6 @@ func TestALongQueueGivesWayToTheFloorsOfItsTenantsOtherQueues(t *testing.T) {
 			testenv.Until(t, "the message is accepted", func() bool {
 				return publisher.Publish(name, payload, 1) == mqtt.Success
 			})
-		}
-		if n == 0 {
-			time.Sleep(1100 * time.Millisecond) // The queues are weighed once a second.
 		}
 	}
 }
