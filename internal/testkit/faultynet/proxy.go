@@ -43,9 +43,12 @@ func (p *Proxy) Cut(down bool) {
 }
 
 // Delay makes the Proxy wait before it passes data on.
-func (p *Proxy) Delay(d time.Duration) {
-	p.there.Set(Weather{Delay: d})
-	p.back.Set(Weather{Delay: d})
+func (p *Proxy) Delay(d time.Duration) { p.Set(Weather{Delay: d}) }
+
+// Set changes the weather of both directions.
+func (p *Proxy) Set(to Weather) {
+	p.there.Set(to)
+	p.back.Set(to)
 }
 
 // Close ends the Proxy, and waits for its goroutines.
