@@ -205,7 +205,8 @@ var selectsAll = lazyregexp.New(`(?is)^\s*select\s+\*\s*(,|from\b)`)
 
 // selectsUnique matches a statement with a field that is another one for each message.
 var selectsUnique = lazyregexp.New(`(?is)^\s*select\s+(?:[^'"()]*,\s*)?` +
-	`(?:id|timestamp(?:\(\))?|publish_received_at)\s*(?:,|\sas\s|\sfrom\s)`)
+	`(?:id|(?:timestamp|first_received_at)(?:\(\))?|publish_received_at)` +
+	`\s*(?:,|\sas\s|\sfrom\s)`)
 
 // whyNoEffect returns Mode.Hint.
 func whyNoEffect(m *Mode, statement *lang.Statement) string {

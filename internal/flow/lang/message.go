@@ -9,6 +9,7 @@ import (
 	"unsafe"
 
 	"github.com/uniomq/unio/internal/flow/lang/schema"
+	"github.com/uniomq/unio/internal/lib/firstreceived"
 	"github.com/uniomq/unio/internal/lib/value"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -230,6 +231,7 @@ const clientAttrs = "client_attrs"
 // hidden are attributes that SELECT * does not have.
 var hidden = []attribute{
 	{clientAttrs, "", (*Message).clientAttrs},
+	{"first_received_at", "", (*Message).firstReceivedAt},
 	{"retain", "", func(m *Message) value.Value { return value.OfBool(m.Retain) }},
 	{"dup", "", func(m *Message) value.Value { return value.OfBool(m.Dup) }},
 }
@@ -314,6 +316,25 @@ func (m *Message) received() value.Value {
 	return value.OfInt(m.Timestamp.UnixMilli())
 }
 
+// FirstReceived returns when the first broker on its way has received the message. That is
+// Timestamp, unless the message has waited for a bridge.
+func (m *Message) FirstReceived() time.Time {
+	arrival := m.Timestamp.UnixMilli()
+	earlier := arrival - firstreceived.Of(m.Properties, arrival)
+	return m.Timestamp.Add(-time.Duration(earlier) * time.Millisecond)
+}
+
+func (m *Message) firstReceivedAt() value.Value {
+	if m.Timestamp.IsZero() {
+		return value.Value{}
+	}
+	m.Budget.Spend(len(m.Properties) / 8)
+	held := decodedPropertyBytes * int64(len(m.Properties))
+	m.Budget.Hold(held)
+	defer m.Budget.Free(held)
+	return value.OfInt(m.FirstReceived().UnixMilli())
+}
+
 func (m *Message) event() value.Value {
 	if m.Event == "" {
 		return value.OfText("message.publish")
@@ -321,14 +342,17 @@ func (m *Message) event() value.Value {
 	return value.OfText(m.Event)
 }
 
+// decodedPropertyBytes is the memory for each byte of properties while they are decoded. A user
+// property has 5 bytes or more, and 48 when it is decoded.
+const decodedPropertyBytes = 20
+
 // props returns the properties of MQTT 5 with the names that EMQX gives them. Of user properties
 // with the same name the last one counts; User-Property-Pairs has all.
 func (m *Message) props() value.Value {
 	if m.properties.Defined() {
 		return m.properties
 	}
-	// a user property has 5 bytes or more, and 48 when it is decoded
-	held := 20 * int64(len(m.Properties))
+	held := decodedPropertyBytes * int64(len(m.Properties))
 	m.Budget.Hold(held)
 	defer m.Budget.Free(held)
 	var p mqtt.Properties

@@ -38,7 +38,9 @@ var messageFunctions = []Function{
 // the schemas and shadows that come with one.
 func NeedsMessage(name string) bool {
 	name = strings.ToLower(name)
-	others := []string{"timestamp", "now_timestamp", "now_rfc3339", "get_thing_shadow"}
+	others := []string{
+		"timestamp", "first_received_at", "now_timestamp", "now_rfc3339", "get_thing_shadow",
+	}
 	return slices.Contains(others, name) || strings.HasPrefix(name, "schema_") ||
 		slices.ContainsFunc(messageFunctions, func(f Function) bool { return f.Name == name })
 }

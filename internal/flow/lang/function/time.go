@@ -11,6 +11,7 @@ import (
 
 var timeFunctions = []Function{
 	{Name: "timestamp", takes: "", call: millis},
+	{Name: "first_received_at", takes: "", call: attribute("first_received_at")},
 	{Name: "now_timestamp", takes: "?t", call: nowTimestamp},
 	{Name: "now_rfc3339", takes: "?t", call: nowText},
 	{Name: "unix_ts_to_rfc3339", takes: "i?t", call: timestampText},

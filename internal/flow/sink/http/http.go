@@ -261,7 +261,7 @@ func (a *action) Make(m *lang.Message, o lang.Output) (sink.Record, error) {
 		}
 	}
 	if a.format.lines {
-		r.body = stamp(r.body, instant(m), r.to.Query().Get("precision"), a.coarse)
+		r.body = stamp(r.body, pointTime(m, a.coarse), r.to.Query().Get("precision"), a.coarse)
 	}
 	if r.header, err = fill(a.headers, o); err != nil {
 		return nil, err

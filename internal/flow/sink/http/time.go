@@ -18,16 +18,25 @@ const stride = 381_927
 // instant returns the time of a result for a server that keeps one entry for each time: see ADR 79.
 // The broker knows the millisecond. The nanoseconds come from the id, so a repetition has the same.
 // An id is QUEUE-NUMBER[.RESULT] or has _ for -, and the number counts the messages in base 36.
-func instant(m *lang.Message) time.Time {
-	if m.Timestamp.IsZero() {
+func instant(received time.Time, id string) time.Time {
+	if received.IsZero() {
 		return time.Now()
 	}
-	id, result, _ := strings.Cut(m.ID, ".")
+	id, result, _ := strings.Cut(id, ".")
 	end := strings.LastIndexAny(id, "-_") + 1
 	number, _ := strconv.ParseUint(id[end:], 36, 64)
 	index, _ := strconv.ParseUint(result, 10, 64) // the first result has none
 	within := uint64(crc32.ChecksumIEEE([]byte(id[:end]))) + number + index*stride
-	return m.Timestamp.Truncate(time.Millisecond).Add(time.Duration(within % 1e6))
+	return received.Truncate(time.Millisecond).Add(time.Duration(within % 1e6))
+}
+
+// pointTime returns the time of a result for InfluxDB. A message that has waited for a bridge keeps
+// its place in the series, unless the action asks for the time of arrival, which is coarse.
+func pointTime(m *lang.Message, coarse bool) time.Time {
+	if coarse {
+		return instant(m.Timestamp, m.ID)
+	}
+	return instant(m.FirstReceived(), m.ID)
 }
 
 // precisions are the units of time that the URLs of InfluxDB 1, 2 and 3 may name.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/flow/lang"
+	"github.com/uniomq/unio/internal/lib/firstreceived"
 )
 
 func TestResultsWithinAMillisecondHaveDistinctTimes(t *testing.T) {
@@ -18,12 +19,25 @@ func TestResultsWithinAMillisecondHaveDistinctTimes(t *testing.T) {
 				if i > 0 {
 					m.ID += "." + strconv.Itoa(i)
 				}
-				got := instant(&m)
-				if seen[got.UnixNano()] || got.UnixMilli() != at.UnixMilli() || got != instant(&m) {
+				got := pointTime(&m, false)
+				again := pointTime(&m, false)
+				if seen[got.UnixNano()] || got.UnixMilli() != at.UnixMilli() || got != again {
 					t.Fatalf("%s has %v", m.ID, got)
 				}
 				seen[got.UnixNano()] = true
 			}
+		}
+	}
+}
+
+func TestAPointHasTheTimeAtWhichTheFirstBrokerReceivedIt(t *testing.T) {
+	const friday, monday = 1_700_000_000_123, 1_700_200_000_456
+	m := lang.Message{
+		ID: "Qx-1", Timestamp: time.UnixMilli(monday), Properties: firstreceived.With(nil, friday),
+	}
+	for coarse, want := range map[bool]int64{false: friday, true: monday} {
+		if got := pointTime(&m, coarse).UnixMilli(); got != want {
+			t.Errorf("coarse %t: got %d, want %d", coarse, got, want)
 		}
 	}
 }

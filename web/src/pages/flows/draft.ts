@@ -18,7 +18,12 @@ export const draftKey = ['flow-draft']
 
 // The id of a result is the same on each attempt, so a target can recognise a retry by it.
 export const idColumn: Column = { name: 'id', from: 'msgid()', kind: 'id' }
-export const timeColumn: Column = { name: 'time', from: "now_rfc3339('millisecond')", kind: 'time' }
+// A reading that has waited for a bridge keeps the time at which its first broker received it.
+export const timeColumn: Column = {
+  name: 'time',
+  from: "unix_ts_to_rfc3339(first_received_at(), 'millisecond')",
+  kind: 'time',
+}
 const common: Column[] = [idColumn, timeColumn, { name: 'topic', from: 'topic', kind: 'tag' }]
 
 const maxFields = 30

@@ -1,6 +1,6 @@
 const keywords = 'SELECT VALUE FROM WHERE AS AND OR NOT IN CASE WHEN THEN ELSE END FOREACH DO INCASE SET'.split(' ')
 const databaseKeywords = 'INSERT INTO VALUES ON CONFLICT NOTHING DUPLICATE KEY UPDATE CREATE TABLE PRIMARY'.split(' ')
-const attributes = 'id clientid username payload topic qos flags pub_props timestamp event'.split(' ')
+const attributes = 'id clientid username payload topic qos flags pub_props timestamp first_received_at event'.split(' ')
 const coloured = new Set([...keywords, ...databaseKeywords])
 
 // tokens cuts a statement into pieces, each with the class that colours it.

@@ -28,7 +28,7 @@ test('names from topics and payloads become quoted identifiers', () => {
 test('an edited statement still gets the id and the time of the message', () => {
   expect(statements('SELECT payload.serial AS id, round(f(a, b)) AS temp -- , c\nFROM "a/#", "b" WHERE 1').insert).toBe(
     'INSERT INTO "a" ("message_id", "time", "id", "temp")\n' +
-      'VALUES (${msgid()}, ${now_rfc3339(\'millisecond\')}, ${id}, ${temp})\nON CONFLICT ("message_id") DO NOTHING',
+      'VALUES (${msgid()}, ${unix_ts_to_rfc3339(first_received_at(), \'millisecond\')}, ${id}, ${temp})\nON CONFLICT ("message_id") DO NOTHING',
   )
   expect(statements('SELECT * FROM "a"').insert).toBeUndefined()
 })
