@@ -21,6 +21,8 @@ COPY --from=build /image /
 VOLUME ["/data", "/log"]
 # A configuration without a persistence line stores its data here.
 ENV UNIO_DEFAULT_DATA=/data
+# Bridges keep their client ids, although each container has another host name.
+ENV UNIO_KEEP_BRIDGE_IDS=true
 EXPOSE 1883 8883 9883
 HEALTHCHECK --start-period=30s CMD ["/docker-healthcheck.sh"]
 ENTRYPOINT ["/docker-entrypoint.sh"]

@@ -2,6 +2,7 @@ package unio
 
 import (
 	"log/slog"
+	"os"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/access/acl"
@@ -161,7 +162,7 @@ func bridgesFeature(v *services) feature {
 	f := bridges.New(bridge.Options{
 		Log: v.log, Broker: v.broker, Cluster: v.cluster, Shared: v.shared, Keys: v.keys,
 		Alone: v.alone, Changed: v.refresh, Network: v.network, Retired: v.retired,
-		Gate: &v.bridgeGate,
+		Gate: &v.bridgeGate, KeepsIDs: os.Getenv(bridge.KeepIDsVariable) != "",
 	})
 	return feature{
 		Part:          f,

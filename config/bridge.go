@@ -149,6 +149,9 @@ type BridgeTLS struct {
 	// UseOSCerts adds those of the operating system.
 	CAFile, CAPath string
 	UseOSCerts     bool
+	// ByPort says that no line decides about TLS, and that an address has SecurePort. The
+	// connections to that port are encrypted, with the authorities of the operating system.
+	ByPort bool
 	// CertFile is the certificate of the bridge, and KeyFile its key; empty for none.
 	CertFile, KeyFile string
 	// Insecure accepts a certificate for another host name.
@@ -167,7 +170,10 @@ type BridgeTLS struct {
 	PSKIdentity, PSK string
 }
 
-// On reports whether the connection is encrypted.
+// SecurePort is the port of MQTT over TLS.
+const SecurePort = 8883
+
+// On reports whether the connections to all ports are encrypted.
 func (t *BridgeTLS) On() bool {
 	return t.CAFile != "" || t.CAPath != "" || t.UseOSCerts || t.PSKIdentity != ""
 }

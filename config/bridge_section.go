@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"os"
+	"slices"
 	"strings"
 )
 
@@ -88,9 +89,8 @@ func (p *parser) finishBridges() {
 		}
 		p.bridge = b
 		p.usePreset()
-		if b.Version == 0 {
-			b.Version, b.NegotiatesVersion = 5, true
-		}
+		p.chooseVersion()
+		p.chooseTLS()
 		b.LocalCleanSession = choose(b.CleanSession, b.localClean)
 		p.nameClient()
 		p.checkBridge()
@@ -111,6 +111,33 @@ func (p *parser) usePreset() {
 		p.setDefault(&o, nil)
 		p.cfg.note(line{option: name, text: text, at: at, section: p.bridge.number})
 	}
+}
+
+// chooseVersion sets the version of the current bridge, unless a line or its preset has.
+func (p *parser) chooseVersion() {
+	if b := p.bridge; b.Version == 0 {
+		b.Version, b.NegotiatesVersion = 5, true
+		p.noteDifference(p.cfg.originIn(b.number, "connection"), "connection", "the bridge tries "+
+			"MQTT 5.0 first. For Mosquitto's default, add 'bridge_protocol_version mqttv311'")
+	}
+}
+
+// chooseTLS encrypts the connections of the current bridge to SecurePort, unless a line decides.
+func (p *parser) chooseTLS() {
+	b := p.bridge
+	isDecided := b.TLS.On() || b.lines["bridge_tls_use_os_certs"]
+	b.TLS.ByPort = !isDecided && slices.ContainsFunc(b.Addresses, hasSecurePort)
+	if b.TLS.ByPort {
+		p.noteDifference(p.cfg.originIn(b.number, "address"), "address", "the bridge uses TLS on "+
+			"port 8883. For Mosquitto's default, add 'bridge_tls_use_os_certs false'")
+	}
+}
+
+func hasSecurePort(a BridgeAddress) bool { return a.Port == SecurePort }
+
+func (p *parser) noteDifference(at Origin, option, text string) {
+	p.cfg.Differences = append(p.cfg.Differences,
+		Warning{File: at.File, Line: at.Line, Option: option, Msg: text})
 }
 
 // nameClient sets the client ids, and the topic that contains one of them.
@@ -204,7 +231,9 @@ func (p *parser) checkBridgeTLS() {
 	t := &p.bridge.TLS
 	psk := t.PSKIdentity != "" || t.PSK != ""
 	certificates := t.CertFile != "" || t.KeyFile != ""
-	authorities := t.CAFile != "" || t.CAPath != "" || t.UseOSCerts
+	hasOtherPort := slices.ContainsFunc(p.bridge.Addresses,
+		func(a BridgeAddress) bool { return !hasSecurePort(a) })
+	authorities := t.CAFile != "" || t.CAPath != "" || t.UseOSCerts || t.ByPort && !hasOtherPort
 	pskOption := cmp.Or(nameIf(t.PSK != "", "bridge_psk"), "bridge_identity")
 	for _, rule := range []struct {
 		broken bool
@@ -234,7 +263,7 @@ func (p *parser) checkBridgeTLS() {
 	for _, option := range []string{
 		"bridge_alpn", "bridge_ciphers", "bridge_ciphers_tls1.3", "bridge_tls_version",
 	} {
-		if p.bridge.lines[option] && !t.On() && !certificates {
+		if p.bridge.lines[option] && !t.On() && !t.ByPort && !certificates {
 			p.warnBridge(option, "has no effect: the connection is not encrypted. "+
 				"bridge_cafile, bridge_capath or bridge_tls_use_os_certs encrypts it")
 		}

@@ -87,6 +87,21 @@ func TestOnlyAnOmittedQoSIs1(t *testing.T) {
 	}
 }
 
+func TestOnlyAnUndecidedBridgeHasTLSByItsPort(t *testing.T) {
+	for lines, want := range map[string]bool{
+		"h:8883": true, "h:1883 h:8883": true, "h": false, "h:8884": false,
+		"h:8883\nbridge_certfile c\nbridge_keyfile k\nbridge_alpn mqtt": true,
+		"h:8883\nbridge_tls_use_os_certs false":                         false,
+		"h:8883\nbridge_cafile ca":                                      false,
+		"h:8883\nbridge_identity i\nbridge_psk 00":                      false,
+	} {
+		cfg := parse(t, "connection x\ntopic a\naddress "+lines)
+		if got := cfg.Bridges[0].TLS; got.ByPort != want || got.UseOSCerts || len(cfg.Warnings) > 0 {
+			t.Errorf("%s: %+v, with the warnings %v", lines, got, cfg.Warnings)
+		}
+	}
+}
+
 func TestAWrittenVersionOrAPresetIsNotNegotiated(t *testing.T) {
 	for lines, want := range map[string]byte{
 		"bridge_protocol_version mqttv311": 4, "bridge_protocol_version mqttv50": 5,

@@ -20,6 +20,10 @@ func setTopic(t *target, v value) error {
 	if len(words) > 5 {
 		t.warn("takes at most five words; %q is ignored", strings.Join(words[5:], " "))
 	}
+	if len(words) < 3 {
+		t.noteDifference(Origin{t.file, t.line}, "topic", "messages keep their QoS up to 1, and "+
+			"wait during an outage. For Mosquitto's default, write 0 after the direction")
+	}
 	words = append(words, []string{"", "out", defaultQoS, "", ""}[min(len(words), 5):]...)
 	topic := BridgeTopic{Pattern: words[0], Local: words[3], Remote: words[4]}
 	switch strings.ToLower(words[1]) {

@@ -184,6 +184,8 @@ type Config struct {
 	// Warnings are the things that the file asks for and Unio does not do, in the order of the
 	// file.
 	Warnings []Warning
+	// Differences are the lines of bridges for which Unio has other defaults than Mosquitto.
+	Differences []Warning
 	// Problems come from the program that has generated the configuration, for example about a
 	// listener that it had to leave out. The console and `unio status` list them as warnings.
 	Problems []string

@@ -185,8 +185,9 @@ var bridgeOptions = []Option{
 		"remote host does not acknowledge sent data within this time; 0 for the system default. "+
 		"Linux only.",
 		func(b *Bridge) *time.Duration { return &b.TCPUserTimeout }),
-	bridgeBool("bridge_tls_use_os_certs", "false", "Accepts certificates from the CAs "+
-		"that the operating system trusts.",
+	bridgeBool("bridge_tls_use_os_certs", "", "Accepts certificates from the CAs that the "+
+		"operating system trusts. Default: true for port 8883 if the bridge has neither a CA nor "+
+		"a pre-shared key, and otherwise false.",
 		func(b *Bridge) *bool { return &b.TLS.UseOSCerts }),
 	{
 		Name: "bridge_tls_version", Kind: Text, Scope: PerBridge,
@@ -255,7 +256,7 @@ var bridgeOptions = []Option{
 	bridgeString("remote_password", "The password for remote_username.",
 		func(b *Bridge) *string { return &b.RemotePassword }).alias("password").hidden(),
 	bridgeText("remote_password_file", "A file with one line, which replaces remote_password. "+
-		"It is read at the start and at each reload.",
+		"It is read at each connect.",
 		func(b *Bridge) *string { return &b.RemotePasswordFile }),
 	bridgeString("remote_username", "The bridge's username on the remote broker.",
 		func(b *Bridge) *string { return &b.RemoteUsername }).alias("username"),

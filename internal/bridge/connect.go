@@ -98,7 +98,8 @@ func (b *bridge) connect(ctx context.Context, m manner) error {
 			return ctx.Err()
 		}
 	}
-	nc, err := dial(ctx, b.cfg, a)
+	cfg, unread := b.cfg.withRenewedPasswords()
+	nc, err := dial(ctx, cfg, a)
 	if err != nil {
 		return err
 	}
@@ -107,12 +108,19 @@ func (b *bridge) connect(ctx context.Context, m manner) error {
 	defer watch.Wait()
 	defer cancel(nil)
 	watch.Go(func() { b.watch(ctx, cancel) })
-	return b.link.Load().Run(ctx, nc, b.peer(name, m))
+	peer := b.peer(name, m)
+	peer.Connect.Password = []byte(cfg.RemotePassword)
+	err = b.link.Load().Run(ctx, nc, peer)
+	if unread != nil && isAny(err, mqtt.NotAuthorized, mqtt.BadUserNameOrPassword) {
+		return fmt.Errorf("%w; %w", err, unread)
+	}
+	return err
 }
 
 // answers reports whether a broker is at an address. A proxy accepts connections even if none is.
 func (b *bridge) answers(ctx context.Context, a config.BridgeAddress) bool {
-	visitor := &bridge{cfg: b.cfg}
+	cfg, _ := b.cfg.withRenewedPasswords() // A refused login is an answer, too.
+	visitor := &bridge{cfg: cfg}
 	err := visitor.visit(ctx, a)
 	if b.cfg.needs311(err) || b.cfg.mayNeed311(err) {
 		err = visitor.with311(func() error { return visitor.visit(ctx, a) })

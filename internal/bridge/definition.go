@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/reach"
 	"github.com/uniomq/unio/internal/transport/certs"
 )
@@ -53,8 +53,7 @@ func isSecret(option, value string) bool {
 func sessionOf(name string) string { return "local.console." + name }
 
 // tidy returns a copy without blanks around values, and without empty ones.
-func (d Definition) tidy(name string) Definition {
-	host, _ := os.Hostname() // the id is valid without it
+func (d Definition) tidy(name, host string) Definition {
 	out := Definition{Options: map[string]string{"remote_clientid": host + "." + name}}
 	for option, value := range d.Options {
 		if value = strings.Trim(value, blanks); value != "" {
@@ -131,6 +130,10 @@ func (d Definition) compile(name string, hosts []string, isDraft bool) (*setting
 		warnings, err = check(cfg)
 		warnings = append(warnings, cfg.Warnings...)
 	}
+	// A weak suite is there only if the operator has named it.
+	isWeak := func(w config.Warning) bool { return strings.HasSuffix(w.Msg, certs.IsWeak) }
+	hasWeakSuites := slices.ContainsFunc(warnings, isWeak)
+	warnings = slices.DeleteFunc(warnings, isWeak)
 	if !isDraft {
 		warnings = nil
 	}
@@ -144,7 +147,7 @@ func (d Definition) compile(name string, hosts []string, isDraft bool) (*setting
 	b := &settings{
 		Bridge: cfg.Bridges[0], files: files, reach: reach.Policy{Confined: true, Hosts: hosts},
 	}
-	b.ReloadNow = true
+	b.ReloadNow, b.hasWeakSuites = true, hasWeakSuites
 	for _, l := range b.Topics {
 		if broker.IsControl([]byte(l.Local + l.Pattern)) {
 			return nil, wrong("topic", "expected no topic below $CONTROL")
@@ -166,6 +169,20 @@ func describe(mistakes []config.Warning, lines []string) error {
 		texts = append(texts, inPEM.Replace(m.Option+": "+m.Msg))
 	}
 	return Mistake{errors.New(strings.Join(texts, "; "))}
+}
+
+// checkLevel returns a Mistake if some nodes of a cluster at a level would misread the bridge.
+func (b *settings) checkLevel(level int) error {
+	const until = "until all nodes of the cluster are upgraded"
+	switch {
+	case level >= clusterlevel.BridgeTLS:
+		return nil
+	case b.TLS.ByPort:
+		return wrong("bridge_tls_use_os_certs", "expected true or false for port 8883 %s", until)
+	case b.hasWeakSuites:
+		return wrong("bridge_ciphers", "expected no weak suites %s", until)
+	}
+	return nil
 }
 
 // foresee tells early what a connection would refuse: a forbidden host, or a wrong certificate.

@@ -21,7 +21,7 @@ func dial(ctx context.Context, cfg *settings, a config.BridgeAddress) (net.Conn,
 	if err != nil {
 		return nil, dialError{err}
 	}
-	nc, err := d.Dial(ctx)
+	nc, _, err := cfg.open(ctx, d, a)
 	if err != nil {
 		return nil, dialError{err}
 	}
@@ -55,10 +55,6 @@ func newDialer(
 		d.WebSocket = cfg.WebSocketPath
 	}
 	t := &cfg.TLS
-	var protocols []string
-	if t.ALPN != "" {
-		protocols = []string{t.ALPN}
-	}
 	switch {
 	case t.PSKIdentity != "":
 		key, err := hex.DecodeString(t.PSK)
@@ -67,24 +63,37 @@ func newDialer(
 		}
 		suites, _ := psk.ParseSuites(t.Ciphers) // the configuration was checked
 		d.PSK = &psk.ClientConfig{
-			Identity: t.PSKIdentity, Key: key, Suites: suites, Protocols: protocols,
+			Identity: t.PSKIdentity, Key: key, Suites: suites, Protocols: cfg.protocols(),
 		}
-	case t.On():
+	case t.On() || t.ByPort && a.Port == config.SecurePort:
 		var err error
-		d.TLS, _, err = certs.ClientConfig(ctx, certs.ClientOptions{
-			Options: certs.Options{
-				CertFile: t.CertFile, KeyFile: t.KeyFile, CAFile: t.CAFile, CAPath: t.CAPath,
-				MinVersion: t.Version, Ciphers: t.Ciphers, CiphersTLS13: t.Ciphers13,
-				ALPN: protocols,
-			},
-			SystemAuthorities: t.UseOSCerts, AnyName: t.Insecure, RequireOCSP: t.RequireOCSP,
-			Texts: cfg.files, Host: a.Host,
-		})
-		if err != nil {
+		if d.TLS, _, err = certs.ClientConfig(ctx, cfg.tlsOptions(a)); err != nil {
 			return nil, err
 		}
 	}
 	return d, nil
+}
+
+// tlsOptions returns the options for TLS with certificates. Without a CA, those of the system count.
+func (b *settings) tlsOptions(a config.BridgeAddress) certs.ClientOptions {
+	t := &b.TLS
+	return certs.ClientOptions{
+		Options: certs.Options{
+			CertFile: t.CertFile, KeyFile: t.KeyFile, CAFile: t.CAFile, CAPath: t.CAPath,
+			MinVersion: t.Version, Ciphers: t.Ciphers, CiphersTLS13: t.Ciphers13,
+			ALPN: b.protocols(),
+		},
+		SystemAuthorities: t.UseOSCerts, AnyName: t.Insecure, RequireOCSP: t.RequireOCSP,
+		Texts: b.files, Host: a.Host,
+	}
+}
+
+// protocols returns those that the bridge asks for with ALPN.
+func (b *settings) protocols() []string {
+	if b.TLS.ALPN == "" {
+		return nil
+	}
+	return []string{b.TLS.ALPN}
 }
 
 // route gives a dialer the proxy of a bridge, and keeps it to the hosts that the bridge may reach.

@@ -10,7 +10,7 @@ import (
 
 // The default client ids of a bridge have the name of the host, which a container gets anew each
 // time that it is made. So a bridge with such ids goes on with the local id under which it has its
-// queue. Its remote id follows the host, because two copies of a disk must not share one.
+// queue. Its remote id follows the host, except in the image: see firstHost.
 
 // defaultID returns the local client id that a bridge has on a host, unless its lines name one.
 func defaultID(host, bridge string) string { return "local." + host + "." + bridge }

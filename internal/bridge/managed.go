@@ -181,7 +181,9 @@ func (s *Bridges) accept(
 	ctx context.Context, name string, sent Definition,
 ) (Definition, *settings, error) {
 	cfg, managed := s.snapshot()
-	d := sent.tidy(name)
+	s.mu.Lock()
+	d, isClustered := sent.tidy(name, s.hostName()), s.clustered
+	s.mu.Unlock()
 	if err := inFile(cfg, name); err != nil {
 		return d, nil, err
 	}
@@ -197,6 +199,9 @@ func (s *Bridges) accept(
 		}
 	}
 	b, err := d.compile(name, cfg.FlowAllowHosts, true)
+	if err == nil && isClustered {
+		err = b.checkLevel(s.o.Cluster.Level())
+	}
 	if err != nil {
 		return d, nil, err
 	}

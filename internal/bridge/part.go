@@ -42,6 +42,8 @@ type Options struct {
 	// Retired keeps the queues of bridges that have left the configuration. It may be nil.
 	Retired *retired.Keeper
 	Gate    *Gate // It may be nil.
+	// KeepsIDs makes the default client ids of bridges outlast a change of the host name.
+	KeepsIDs bool
 }
 
 // settings are all that a bridge runs with.
@@ -54,6 +56,8 @@ type settings struct {
 	reach  reach.Policy
 	files  map[string]string
 	locked bool // its secrets are stand-ins
+	// hasWeakSuites says that bridge_ciphers names some.
+	hasWeakSuites bool
 }
 
 // Bridges is the part of a server that consists of all its bridges.
@@ -87,7 +91,10 @@ type Bridges struct {
 	// earlierIDs has, by default local client id, the one under which the bridge has its queue.
 	// Only Start sets it.
 	earlierIDs map[string]string
-	changed    bool // a connected bridge will get another configuration after its connection
+	// firstHost is the host name in default client ids. It is empty if they follow the host.
+	firstHost         string
+	isFirstHostStored bool
+	changed           bool // a connected bridge will get another configuration after its connection
 }
 
 // New returns the bridges of a server.
@@ -134,7 +141,8 @@ func (s *Bridges) change(edit func()) {
 	defer s.mu.Unlock()
 	edit()
 	s.wanted = nil
-	for _, b := range s.configured {
+	for i, b := range s.configured {
+		s.useFirstHost(&b, i)
 		b.LocalClientID = s.queueOf(&b)
 		s.wanted = append(s.wanted, &settings{Bridge: b, room: roomOf(&b, s.cfg)})
 	}
@@ -179,6 +187,9 @@ func (s *Bridges) watch() {
 
 // Start implements part.Part.
 func (s *Bridges) Start() error {
+	if err := s.recallFirstHost(); err != nil {
+		return err
+	}
 	if err := s.recall(); err != nil {
 		return err
 	}
@@ -223,6 +234,7 @@ func (s *Bridges) Close(context.Context) error {
 func (s *Bridges) apply() error {
 	var errs []error
 	s.changed = false
+	s.storeFirstHost()
 	if has := len(s.managed) > 0; s.hasMade.Swap(has) != has {
 		s.o.Changed()
 	}

@@ -92,6 +92,22 @@ func loadPasswords(b *config.Bridge) (option string, err error) {
 	return "", nil
 }
 
+// withRenewedPasswords returns the settings with the passwords that their files have now. For a
+// file that cannot be read, they have the password from the start or the last reload.
+func (b *settings) withRenewedPasswords() (_ *settings, unread error) {
+	renewed := *b
+	for _, f := range passwordFilesOf(&renewed.Bridge) {
+		password, err := readPassword(f.path)
+		if err != nil {
+			unread = fmt.Errorf("the bridge has used an earlier password, because of %s: %w",
+				f.option, err)
+			continue
+		}
+		*f.password = password
+	}
+	return &renewed, unread
+}
+
 func readPassword(path string) (string, error) {
 	text, err := files.Read(path, math.MaxUint16) // CONNECT takes no more.
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/bridge"
 	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/mqtt"
 )
 
 // httpProxy starts a proxy for the login mqtt:secret, and returns its port. It leads every request
@@ -48,7 +49,10 @@ func httpProxy(s *site) (port int, asked <-chan string) {
 			<-s.t.Context().Done()
 			_ = near.Close()
 		})
-		all.Go(func() { _, _ = io.Copy(near, far) })
+		all.Go(func() {
+			_, _ = io.Copy(near, far)
+			_ = near.Close()
+		})
 		_, _ = io.Copy(far, near)
 	}
 	all.Go(func() {
@@ -151,6 +155,35 @@ func TestMistakesAboutPasswordsAndProxiesNameTheOptionButNoSecret(t *testing.T) 
 			t.Errorf("%q: got %s, want %s", text, got, want)
 		}
 	}
+}
+
+func TestEachConnectReadsThePasswordFile(t *testing.T) {
+	t.Parallel()
+	a, l := begin(t), testenv.Listen(t)
+	x := to(a, "x", 5, config.BridgeTopic{Pattern: "t", Out: true})
+	x.Addresses[0].Port = uint16(l.Addr().(*net.TCPAddr).Port)
+	x.RemotePasswordFile = testenv.WriteFile(t, filepath.Join(t.TempDir(), "token"), "first")
+	a.reload(x)
+	if err := a.bridges.Start(); err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range []struct{ want, next string }{
+		{"first", "second"}, {"second", ""}, {"first", ""}, // An empty file is being written.
+	} {
+		conn, err := l.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = conn.Close() })
+		connect := make([]byte, 1000)
+		n, _ := conn.Read(connect)
+		if !strings.HasSuffix(string(connect[:n]), step.want) {
+			t.Errorf("CONNECT is %q, want the password %q at its end", connect[:n], step.want)
+		}
+		testenv.WriteFile(t, x.RemotePasswordFile, step.next)
+		_, _ = conn.Write((&mqtt.Connack{Reason: mqtt.NotAuthorized}).Append(nil, mqtt.V5))
+	}
+	a.awaitStatus(func(s bridge.Status) bool { return strings.Contains(s.Cause, "token is empty") })
 }
 
 func TestAReloadTakesTheNewPasswordOfAFile(t *testing.T) {

@@ -19,6 +19,8 @@ type Cluster interface {
 	// Filled.
 	ShareFull(o broker.MailboxOptions, full func() bool) (stop func())
 	Filled()
+	// Level returns the level that all machines know.
+	Level() int
 }
 
 // search is what this machine knows about a bridge that another one should run. Only the goroutine

@@ -53,7 +53,7 @@ func (s *Bridges) Test(ctx context.Context, name string, draft *Definition) (_ R
 	case i < 0:
 		return Report{}, ErrUnknown
 	default:
-		b = wanted[i]
+		b, _ = wanted[i].withRenewedPasswords() // The bridge would use the earlier ones, too.
 	}
 	var steps strings.Builder
 	r := Report{OK: b.test(ctx, &steps) == nil}
@@ -83,9 +83,8 @@ func (b *settings) test(ctx context.Context, w io.Writer) error {
 
 // test is a test of one address.
 type test struct {
-	cfg   *settings
-	out   io.Writer
-	state *tls.ConnectionState // nil: no handshake with certificates yet
+	cfg *settings
+	out io.Writer
 	// fallsBack makes the test use 3.1.1.
 	fallsBack bool
 	// awaitsConnack is set from CONNECT until the other broker has accepted it.
@@ -114,18 +113,11 @@ func (t *test) run(ctx context.Context, a config.BridgeAddress) error {
 	if d.Proxy != nil {
 		t.say("proxy", "%v", d.Proxy)
 	}
-	if d.TLS != nil {
-		check := d.TLS.VerifyConnection
-		d.TLS.VerifyConnection = func(s tls.ConnectionState) error {
-			if t.state = &s; check != nil {
-				return check(s)
-			}
-			return nil
-		}
-	}
 	began := time.Now()
-	nc, err := d.Dial(ctx)
-	t.describe()
+	nc, shown, err := t.cfg.open(ctx, d, a)
+	if shown != nil {
+		t.describe(shown)
+	}
 	if err != nil {
 		return err
 	}
@@ -144,13 +136,9 @@ func (t *test) run(ctx context.Context, a config.BridgeAddress) error {
 }
 
 // describe writes what TLS has agreed on.
-func (t *test) describe() {
-	if t.state == nil {
-		return
-	}
-	t.say("TLS", "%s, %s", tls.VersionName(t.state.Version),
-		tls.CipherSuiteName(t.state.CipherSuite))
-	for _, c := range t.state.PeerCertificates {
+func (t *test) describe(s *tls.ConnectionState) {
+	t.say("TLS", "%s, %s", tls.VersionName(s.Version), tls.CipherSuiteName(s.CipherSuite))
+	for _, c := range s.PeerCertificates {
 		t.say("", "%s, for %v, issued by %s, valid until %s", c.Subject, c.DNSNames, c.Issuer,
 			c.NotAfter.UTC().Format(time.DateTime))
 	}
@@ -213,6 +201,8 @@ func (t *test) subscribe(ctx context.Context, c *client.Client) error {
 func explain(err error) error {
 	hint := ""
 	switch {
+	case errors.As(err, new(*handshakeError)):
+		return err
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		hint = "bridge_cafile must name the CA that signed the certificate"
 	case errors.As(err, new(x509.HostnameError)):

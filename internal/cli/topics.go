@@ -63,6 +63,8 @@ list the other statuses of these commands. docs/tools.md has those of all comman
   STATE_DIRECTORY,                where each configuration without a persistence line gets
   XDG_STATE_HOME, HOME            a data directory; the first one that is set counts
   UNIO_DEFAULT_DATA               that data directory itself, also under the name mosquitto
+  UNIO_KEEP_BRIDGE_IDS            unless it is empty, bridges keep their default client
+                                  ids under a new host name; the image sets it
   MOSQUITTO_DYNSEC_PASSWORD       the password of the first administrator, if the broker
                                   creates the dynamic security file
   PUID, PGID                      the ids of the user and the group that the broker runs

@@ -26,6 +26,7 @@ import (
 
 // bookkeepingTables have only what a broker writes again by itself.
 var bookkeepingTables = []string{
+	format.BridgeHostTable,
 	format.ClockTable, format.FlowMailboxTable, format.FlowEditTable, format.BridgeMailboxTable,
 	format.BridgeTopicsTable, format.FlowBackfillTable, format.LogTable, format.RetiredTable,
 	format.BridgeTransferTable, format.BridgeMarkTable,

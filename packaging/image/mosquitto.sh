@@ -5,6 +5,8 @@ data=/mosquitto/data/
 # Unlike Mosquitto, the image also stores its data if the configuration has no persistence line. The
 # Dockerfile sets this too, but some runtimes replace the environment.
 export UNIO_DEFAULT_DATA="${UNIO_DEFAULT_DATA-/data}"
+# Bridges keep their client ids, although each container has another host name.
+export UNIO_KEEP_BRIDGE_IDS="${UNIO_KEEP_BRIDGE_IDS-true}"
 
 config='' previous='' only_test=''
 for argument; do

@@ -189,7 +189,7 @@ func (t *takeover) check() {
 	t.mistakes = t.mistakes.Add(err, "", 0, "").Add(wrong, "", 0, "")
 	t.mistakes = slices.DeleteFunc(t.mistakes,
 		func(e *config.Error) bool { return t.plan.Replaces(e.File, e.Line) })
-	for _, w := range t.cfg.Warnings {
+	for _, w := range slices.Concat(t.cfg.Warnings, t.cfg.Differences) {
 		if !t.plan.Replaces(w.File, w.Line) {
 			t.note(w.String())
 		}

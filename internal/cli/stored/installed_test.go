@@ -75,6 +75,24 @@ func TestWhatHindersAMigrationHasItsRemedy(t *testing.T) {
 	}
 }
 
+func TestACheckNamesTheOtherDefaultsOfBridges(t *testing.T) {
+	t.Parallel()
+	dir, conf := install(t, map[string]string{"mosquitto.conf": "listener 1883\n" +
+		"connection a\naddress hub:8883\ntopic a/# out\ntopic b/# out 0\n" +
+		"connection b\naddress hub\ntopic c/# in 1\nbridge_protocol_version mqttv311\n"})
+	got, _ := told(t, 0, "migrate", "--check", "--to", filepath.Join(filepath.Dir(dir), "unio"),
+		conf)
+	got = strings.Join(strings.Fields(got), " ")
+	for _, want := range []string{
+		":2: connection: the bridge tries MQTT 5.0 first", ":3: address: the bridge uses TLS",
+		":4: topic: messages keep their QoS up to 1",
+	} {
+		if !strings.Contains(got, want) || strings.Count(got, "Mosquitto's default,") != 3 {
+			t.Errorf("want three notes, one with %q, in %s", want, got)
+		}
+	}
+}
+
 func TestACheckPassesAPluginThatIsConverted(t *testing.T) {
 	t.Parallel()
 	dir, conf := install(t, map[string]string{"mosquitto.conf": "listener 1883\n" +

@@ -147,6 +147,11 @@ func (m *migration) run(cmd *cobra.Command, args []string) error {
 			"Warning: persistence is false in %s: a broker with it will not read the store.\n",
 			m.configFile)
 	}
+	if cfg != nil {
+		for _, w := range cfg.Differences {
+			fmt.Fprintf(cmd.ErrOrStderr(), "Note: %s.\n", w)
+		}
+	}
 	if err := m.takeOver(cmd, cfg, dir); err != nil {
 		return exit.With(exit.Failure, err)
 	}

@@ -26,3 +26,7 @@ const (
 	// Departures means that they also keep the time at which its client has left.
 	Departures = 8
 )
+
+// BridgeTLS is the level from which a bridge of the API may have TLS because of its port alone, or
+// weak cipher suites. Earlier releases would connect without TLS, or not run the bridge.
+const BridgeTLS = 8

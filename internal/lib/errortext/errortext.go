@@ -19,6 +19,7 @@ var known = []struct {
 	sentence string
 }{
 	{lazyregexp.New(`(?:ERROR|FATAL): (.+?) \(SQLSTATE`), "the database reports: $1"},
+	{lazyregexp.New(`^(.+?) \(TLS handshake: `), "$1"}, // A bridge has found the cause.
 	{lazyregexp.New(`lookup ([^\s:]+).*no such host`), "the host name $1 is unknown"},
 	{lazyregexp.New(`lookup ([^\s:]+)( on \S+)?: `), "the host name $1 could not be resolved"},
 	{

@@ -44,6 +44,10 @@ const (
 	BridgeTopicsTable = "bridge/topics"
 	BridgeTopics      = Version(1)
 
+	// The one value has the host name for the default client ids of bridges, in the container image.
+	BridgeHostTable = "bridge/host"
+	BridgeHost      = Version(1)
+
 	// The values have the filters whose first connect is still to come.
 	BridgeTransferTable = "bridge/transfers"
 	BridgeTransfer      = Version(1)
@@ -107,7 +111,8 @@ func Tables() map[string]func(data []byte) error {
 		FlowBirthTable:    FlowBirth.checkJSON, ConsoleTable: Console.checkJSON,
 		LogTable: Log.checkJSON, FlowSourceTable: FlowSource.checkJSON,
 		RetiredTable: Retired.checkJSON, BridgeTransferTable: BridgeTransfer.checkJSON,
-		WillTable: Will.checkFirstByte,
+		BridgeHostTable: BridgeHost.checkJSON,
+		WillTable:       Will.checkFirstByte,
 	}
 }
 

@@ -107,6 +107,9 @@ func isForeignSuite(name string) bool {
 	return len(parts) > 1
 }
 
+// IsWeak is the end of the warning about a weak suite in a list of ciphers.
+const IsWeak = " is weak; use it only for devices that have nothing better"
+
 // cipherList is a list of ciphers while its words are applied one after the other.
 type cipherList struct {
 	suites   []suite
@@ -138,8 +141,7 @@ func parseCiphers(list string) (ids []uint16, warnings []string, err error) {
 		}
 		ids = append(ids, s.id)
 		if s.weak {
-			l.warnings = append(l.warnings,
-				s.name+" is weak; use it only for devices that have nothing better")
+			l.warnings = append(l.warnings, s.name+IsWeak)
 		}
 	}
 	if len(ids) == 0 {

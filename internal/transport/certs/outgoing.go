@@ -113,8 +113,12 @@ func checkOCSP(s tls.ConnectionState, now time.Time) error {
 func AcceptAnyName(config *tls.Config) {
 	config.InsecureSkipVerify = true // VerifyConnection does the remaining checks
 	config.VerifyConnection = func(s tls.ConnectionState) error {
-		_, err := s.PeerCertificates[0].Verify(verifyOptions(config, s))
-		return err
+		if _, err := s.PeerCertificates[0].Verify(verifyOptions(config, s)); err != nil {
+			return &tls.CertificateVerificationError{
+				UnverifiedCertificates: s.PeerCertificates, Err: err,
+			}
+		}
+		return nil
 	}
 }
 

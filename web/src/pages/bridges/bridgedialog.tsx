@@ -93,22 +93,24 @@ export function BridgeDialog({ name: first = '', old, taken = [], close }: Props
         </Field>
         <Field label="MQTT version" error={at('bridge_protocol_version')}>
           <select {...bind('bridge_protocol_version')}>
-            <option value="">3.1.1</option>
+            <option value="">{form.bridge_preset ? 'As the service needs' : '5.0, or else 3.1.1'}</option>
             <option value="mqttv50">5.0</option>
+            <option value="mqttv311">3.1.1</option>
             <option value="mqttv31">3.1</option>
           </select>
         </Field>
         <Field label="TLS" error={at('bridge_tls_use_os_certs')}>
           <select {...bind('bridge_tls_use_os_certs')}>
-            <option value="">{form.ca_pem ? 'On, with my CA' : 'Off'}</option>
+            <option value="">{form.ca_pem ? 'On, with my CA' : 'Only on port 8883'}</option>
             <option value="true">On, with the system's CAs</option>
+            <option value="false">{form.ca_pem ? 'On, with my CA alone' : 'Off'}</option>
           </select>
         </Field>
         <div className="wide">
           <Field
             label="Topics"
             error={at('topic')}
-            help="One a line: pattern; out, in or both; QoS; optionally a local and a remote prefix."
+            help="One a line: pattern; out, in or both; optionally the highest QoS (1), then a local and a remote prefix."
           >
             <textarea rows={3} required {...bind('topic')} placeholder={preset.topics} />
           </Field>

@@ -3,7 +3,7 @@ type Preset = { label: string; address: string; topics: string; options: Options
 
 const tls = { bridge_tls_use_os_certs: 'true' }
 const v5 = { ...tls, bridge_protocol_version: 'mqttv50' }
-const topics = 'sensors/# out 1\ncommands/# in 1'
+const topics = 'sensors/# out\ncommands/# in'
 
 export const plain: Preset = {
   label: 'Unio, Mosquitto or other',
