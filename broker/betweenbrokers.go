@@ -17,7 +17,7 @@ import (
 
 // bridgeProperty is the user property by which two Unios recognize each other. A Link sends it in
 // CONNECT, without a value. The server answers with it in CONNACK, where the value is its date in
-// milliseconds since 1970. Any client can send it, so it grants no rights.
+// milliseconds since 1970. Any client can send it, so it grants no more than the bridge bit.
 const bridgeProperty = "unio-bridge"
 
 // findBridgeProperty returns the value of bridgeProperty, and whether p has it.

@@ -163,7 +163,8 @@ func (c *conn) readConnect(in *login) (frame []byte, err error) {
 		return nil, err
 	}
 	client := c.client
-	client.Version, client.CleanStart, client.Bridge = p.Version, p.CleanStart, p.Bridge
+	_, isLink := findBridgeProperty(&p.Properties)
+	client.Version, client.CleanStart, client.Bridge = p.Version, p.CleanStart, p.Bridge || isLink
 	client.HasWill, client.HasExpiry = p.Will != nil, p.Properties.SessionExpiry > 0
 	client.ID, client.Username = p.ClientID, p.Username
 	// An empty user name counts as none, as in Mosquitto.

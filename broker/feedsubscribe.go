@@ -129,7 +129,7 @@ func subscriptionOf(
 	}
 	// The two low bits are the QoS. feedMark makes routing skip the subscription.
 	options = options&^3 | mqtt.SubscribeOptions(qos) | feedMark
-	if c.client.Bridge {
+	if c.hasBridgeBit() {
 		options = options.Bridged()
 	}
 	return store.Subscription{Filter: c.mountFilter(feed.Filter), Options: byte(options), ID: id}

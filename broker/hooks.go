@@ -22,7 +22,7 @@ type Client struct {
 	HasWill     bool // CONNECT had a will
 	HasExpiry   bool // CONNECT had a Session Expiry Interval above 0, which only MQTT 5 has
 	// CONNECT had the bridge bit (protocol level 0x83 or 0x84), which Mosquitto's bridges set
-	// before 5.0
+	// before 5.0, or the user property by which those of Unio introduce themselves with 5.0
 	Bridge bool
 	// the Authenticator has verified the user name, and has set this field; if false, Username is
 	// only a claim

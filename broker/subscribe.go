@@ -186,7 +186,7 @@ func (c *conn) subscribe(
 	qos := min(o.QoS(), byte(c.ns.MaxQoS))
 	// The lowest two bits of the options are the QoS.
 	o = o&^3 | mqtt.SubscribeOptions(qos)
-	if c.client.Bridge {
+	if c.hasBridgeBit() {
 		o = o.Bridged()
 	}
 	s := store.Subscription{Filter: filter, Options: byte(o), ID: id}
@@ -261,12 +261,15 @@ func (c *conn) reportLimit(bt *batch, filter string, err error) {
 	}
 }
 
+// hasBridgeBit reports whether the client is a bridge that cannot choose its subscription options.
+func (c *conn) hasBridgeBit() bool { return c.client.Bridge && c.version < mqtt.V5 }
+
 // applyBridgeBit changes the subscriptions of a resumed session to those of a bridge, if its client
 // has set the bridge bit in CONNECT. The client may have subscribed earlier without that bit. If
 // the client leaves the bit out next time, the subscriptions stay as they are: the options of a
 // subscription stay until the client subscribes again.
 func (c *conn) applyBridgeBit(bt *batch) {
-	if !c.client.Bridge {
+	if !c.hasBridgeBit() {
 		return
 	}
 	for _, filter := range c.sub.filters.All() {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/bridge"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -123,6 +124,21 @@ func TestASessionOf311GoesOnWith50(t *testing.T) {
 	a.expect("last 3") // Nothing has come back.
 	if b.versionOfX() != mqtt.V5 {
 		t.Errorf("the version is %v", b.versionOfX())
+	}
+}
+
+func TestABridgeWithoutALoginPublishesItsStateWith50(t *testing.T) {
+	t.Parallel()
+	a, b := begin(t), begin(t)
+	x := withoutVersion(b)
+	got := make(chan string, 10)
+	b.listen(x.NotificationTopic, 1, func(p *mqtt.Publish) { got <- string(p.Payload) })
+	a.configure(x)
+	if err := a.bridges.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if states := testenv.Receive(t, got) + testenv.Receive(t, got); states != "10" {
+		t.Errorf("the states are %s", states)
 	}
 }
 
