@@ -20,8 +20,8 @@ type Bridge struct {
 	WebSocketPath string
 	// Version is the protocol level of MQTT: 3 (3.1), 4 (3.1.1) or 5 (5.0).
 	Version byte
-	// NegotiatesVersion says that no line sets Version, which is then 5. The bridge changes to 3.1.1
-	// until its restart if the other broker needs that.
+	// NegotiatesVersion says that no line sets Version, which is then 5. The bridge changes to
+	// 3.1.1 until its restart if the other broker needs that.
 	NegotiatesVersion bool
 	// TryPrivate says in CONNECT that the client is a bridge, with the high bit of the protocol
 	// level. 5.0 has no such bit.

@@ -96,7 +96,8 @@ func TestOnlyAnUndecidedBridgeHasTLSByItsPort(t *testing.T) {
 		"h:8883\nbridge_identity i\nbridge_psk 00":                      false,
 	} {
 		cfg := parse(t, "connection x\ntopic a\naddress "+lines)
-		if got := cfg.Bridges[0].TLS; got.ByPort != want || got.UseOSCerts || len(cfg.Warnings) > 0 {
+		got := cfg.Bridges[0].TLS
+		if got.ByPort != want || got.UseOSCerts || len(cfg.Warnings) > 0 {
 			t.Errorf("%s: %+v, with the warnings %v", lines, got, cfg.Warnings)
 		}
 	}

@@ -74,7 +74,7 @@ func newDialer(
 	return d, nil
 }
 
-// tlsOptions returns the options for TLS with certificates. Without a CA, those of the system count.
+// tlsOptions returns the options for certificates. Without a CA, those of the system count.
 func (b *settings) tlsOptions(a config.BridgeAddress) certs.ClientOptions {
 	t := &b.TLS
 	return certs.ClientOptions{

@@ -41,7 +41,8 @@ func (s *Bridges) recallFirstHost() error {
 		return fmt.Errorf("the host name for the client ids of bridges in the store: %w", err)
 	}
 	if first.Name != s.hostName() {
-		s.log.Info("The default client ids of bridges keep the earlier host name " + first.Name + ".")
+		s.log.Info("The default client ids of bridges keep the earlier host name " + first.Name +
+			".")
 	}
 	s.firstHost, s.isFirstHostStored = first.Name, found
 	return nil

@@ -60,7 +60,8 @@ func (b *settings) open(
 // adviceOnChain explains why the bridge has refused the server's certificate, or returns "".
 func (b *settings) adviceOnChain(ctx context.Context, a config.BridgeAddress, err error) string {
 	if d, found := certs.FindDefect(ctx, b.tlsOptions(a), err); found {
-		return d.Cause + ": " + d.Remedy + ", or put the server's own certificate into bridge_cafile"
+		return d.Cause + ": " + d.Remedy +
+			", or put the server's own certificate into bridge_cafile"
 	}
 	if b.TLS.ByPort && errors.As(err, new(x509.UnknownAuthorityError)) {
 		return "the server's certificate is not from a CA of the system: put its CA into " +

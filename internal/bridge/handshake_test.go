@@ -107,7 +107,7 @@ func TestADefectOfTheCAIsNamedWithItsRemedy(t *testing.T) {
 		},
 		"has CA:FALSE":       func(c *x509.Certificate) { c.IsCA = false },
 		"has no keyCertSign": func(c *x509.Certificate) { c.KeyUsage = x509.KeyUsageCRLSign },
-		"has expired":        func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) },
+		"has expired":        func(c *x509.Certificate) { c.NotAfter = c.NotBefore },
 		"has an unknown critical extension": func(c *x509.Certificate) {
 			c.ExtraExtensions = []pkix.Extension{{Id: []int{1, 2, 3}, Critical: true}}
 		},

@@ -96,7 +96,7 @@ test('an outage of a bridge keeps its beginning over a restart, and stays in the
   const form = page.getByRole('dialog')
   await form.getByLabel('Name', { exact: true }).fill('cloud')
   await form.getByLabel('Address').fill(`127.0.0.1:${remote.port}`)
-  await form.getByLabel('Topics').fill('sensors/# out 1')
+  await form.getByLabel('Topics').fill('sensors/# out')
   await form.getByLabel('More options').fill('restart_timeout 1')
   await pictureForGuide('form', 900, form)
   await form.getByRole('button', { name: 'Test' }).click()

@@ -44,7 +44,7 @@ const (
 	BridgeTopicsTable = "bridge/topics"
 	BridgeTopics      = Version(1)
 
-	// The one value has the host name for the default client ids of bridges, in the container image.
+	// The one value has the host name for the default client ids of bridges, in the image.
 	BridgeHostTable = "bridge/host"
 	BridgeHost      = Version(1)
 
