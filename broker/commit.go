@@ -73,7 +73,7 @@ type afterCommit struct {
 	reconcileRetained func([]retaining)
 	// trim has the queue of a session cut back to its bound.
 	trim func(*subscriber)
-	// noteGrowth says that some queue has got a message.
+	// noteGrowth says that a message was queued or retained.
 	noteGrowth func()
 	// passOn gives a delivery for an ended session to another member of its shared subscription.
 	passOn func(store.Delivery)
@@ -282,7 +282,7 @@ func (cm *commit) release(bt *batch) {
 			cm.env.afterCommit.trim(sub)
 		}
 	}
-	if len(cm.queued) > 0 {
+	if len(cm.queued) > 0 || len(cm.retained) > 0 {
 		cm.env.afterCommit.noteGrowth()
 	}
 	if cm.err == nil && len(cm.retained) > 0 {

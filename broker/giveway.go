@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/ledger"
 	"github.com/uniomq/unio/internal/lib/limits/queueroom"
 	"github.com/uniomq/unio/store"
 )
@@ -21,7 +22,7 @@ const (
 	// watchedMargins on, so that their weight is known from a time with room.
 	tightMargins, watchedMargins = 2, 16
 	// A quota has room while this part of the weight of its longest queue is free.
-	tightPartOfLongest = 4
+	tightPartOfLongest = 2
 	// While queues grow, they are weighed after each weighingPause, and pausePerSession more for each
 	// session. With enough room, the next look at it follows after idlePause.
 	weighingPause, pausePerSession, idlePause = 50 * time.Millisecond, 20 * time.Microsecond, time.Second
@@ -56,12 +57,6 @@ func (p *pressures) watchTenant(name string) {
 	}
 }
 
-// A weighing has the weight of some queues, and those of them that are above their floors.
-type weighing struct {
-	total int64
-	long  []weighedQueue
-}
-
 type weighedQueue struct {
 	sub     *subscriber
 	waiting store.Waiting
@@ -84,19 +79,26 @@ func (t *trimmer) relievePressure() time.Duration {
 		return idlePause
 	}
 
-	all, byTenant := t.weigh(disk.Medium, weighsAll)
+	total, long := t.weigh(disk.Medium, weighsAll)
 	if weighsAll {
-		t.giveWay(all.long, p.ofDisk.Excess(all.total, tightMargins*margin-disk.Free))
+		t.giveWay(long, p.ofDisk.Excess(total, tightMargins*margin-disk.Free))
+	}
+	byTenant := make(map[string][]weighedQueue)
+	for _, q := range long {
+		byTenant[q.sub.Tenant()] = append(byTenant[q.sub.Tenant()], q)
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.ofTenants)) {
-		w := byTenant[name]
-		if len(w.long) == 0 {
+		if len(byTenant[name]) == 0 {
 			delete(p.ofTenants, name)
 			continue
 		}
-		longest := slices.MaxFunc(w.long, byWeight)
+		longest := slices.MaxFunc(byTenant[name], byWeight)
 		lack := longest.weight()/tightPartOfLongest - longest.room.Free
-		t.giveWay(w.long, p.ofTenants[name].Excess(w.total, lack))
+		// All that a tenant stores is its own doing, so its retained messages count too.
+		stored := t.ledger.StoredBy(ledger.Account{Kind: ledger.ByTenant, Tenant: name}).Bytes
+		weightPerByte := float64(longest.weight()) / float64(longest.waiting.Bytes)
+		excess := p.ofTenants[name].Excess(int64(float64(stored)*weightPerByte), lack)
+		t.giveWay(byTenant[name], excess)
 	}
 	return weighingPause + time.Duration(t.counters.sessions.Load())*pausePerSession
 }
@@ -105,30 +107,21 @@ func byWeight(a, b weighedQueue) int {
 	return cmp.Or(cmp.Compare(a.weight(), b.weight()), cmp.Compare(a.sub.key, b.sub.key))
 }
 
-// weigh weighs the stored queues of the watched tenants, and with weighsAll the others too.
-func (t *trimmer) weigh(
-	medium queueroom.Medium, weighsAll bool,
-) (all weighing, byTenant map[string]weighing) {
+// weigh weighs the stored queues of the watched tenants, and with weighsAll the others too. It
+// returns their sum, and those that are above their floors.
+func (t *trimmer) weigh(medium queueroom.Medium, weighsAll bool) (total int64, long []weighedQueue) {
 	o := t.options.Load()
-	byTenant = make(map[string]weighing)
 	for _, sub := range t.sessions.Part(nil, 0, 1) {
-		isWatched := t.pressures.ofTenants[sub.Tenant()] != nil
-		if sub.Ref() == 0 || !weighsAll && !isWatched {
+		if sub.Ref() == 0 || !weighsAll && t.pressures.ofTenants[sub.Tenant()] == nil {
 			continue
 		}
-		var long []weighedQueue
 		w, floor := sub.waitingIn(t.store), sub.queueBound(o).floor
+		total += medium.Weight(w)
 		if queueroom.Exceeds(w, floor) && !t.sessions.router.isClosedMailbox(sub) {
 			long = append(long, weighedQueue{sub, w, t.roomOf(sub, o, floor, w)})
 		}
-		all = weighing{all.total + medium.Weight(w), append(all.long, long...)}
-		if before := byTenant[sub.Tenant()]; isWatched {
-			byTenant[sub.Tenant()] = weighing{
-				before.total + medium.Weight(w), append(before.long, long...),
-			}
-		}
 	}
-	return all, byTenant
+	return total, long
 }
 
 // giveWay takes so many bytes from the longest queues. None falls below its ceiling or its floor.

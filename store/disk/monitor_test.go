@@ -34,6 +34,23 @@ func TestAFullVolumeNeedsAQuarterMoreThanTheReserve(t *testing.T) {
 	}
 }
 
+func TestAVolumeThatStaysAboveItsReserveDoesNotStayFull(t *testing.T) {
+	t.Parallel()
+	v := &volumeFS{free: 99}
+	m := spaceMonitor{fs: v, reserve: 100, log: slog.New(slog.DiscardHandler)}
+	m.check()
+	v.free = 101
+	for i := range patientChecks {
+		if !m.full.Load() {
+			t.Fatalf("it has room after %d checks", i)
+		}
+		m.check()
+	}
+	if m.full.Load() {
+		t.Error("it is still full")
+	}
+}
+
 func TestACompactionMayBorrowHalfOfTheReserve(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

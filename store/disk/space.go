@@ -103,11 +103,16 @@ type spaceMonitor struct {
 	free atomic.Uint64 // The volume had so many bytes free at the last check.
 	// lasting is the result of lastingFree then.
 	lasting atomic.Uint64
+	// checksWithRoom counts the checks in a row that have found the reserve free.
+	checksWithRoom atomic.Int64
 }
 
+// patientChecks is after how many checks with a free reserve a full store has room again.
+const patientChecks = 10
+
 // check compares the free space with the reserve. The store is full when less than the reserve
-// is free. It has room again only when a quarter more than the reserve is free. So a disk near the
-// limit does not change the state all the time.
+// is free. It has room again when a quarter more is free, or the reserve for about ten seconds. So a
+// disk near the limit does not change the state all the time, and a short peak does not block it.
 func (m *spaceMonitor) check() {
 	v := measure(m.fs, m.dir)
 	if v == (volume{}) {
@@ -117,13 +122,18 @@ func (m *spaceMonitor) check() {
 	m.lasting.Store(lasting)
 	m.free.Store(v.free)
 	full := m.full.Load()
+	if v.free < m.reserve || !full {
+		m.checksWithRoom.Store(0)
+	} else {
+		m.checksWithRoom.Add(1)
+	}
 	switch {
 	case !full && lasting < m.reserve:
 		m.full.Store(true)
 		m.log.Error(fmt.Sprintf("store: %s: the disk is full: %v. New sessions, and messages that "+
 			"must be stored, are refused until %s are free.",
 			m.dir, v.full(m.reserve), megabytes(m.enough())))
-	case full && v.free >= m.enough():
+	case full && (v.free >= m.enough() || m.checksWithRoom.Load() >= patientChecks):
 		m.full.Store(false)
 		m.log.Warn(fmt.Sprintf("store: %s: the disk has space again: %s are free.",
 			m.dir, megabytes(v.free)))
@@ -164,7 +174,7 @@ func (s *Store) QueueRoom() (free, margin int64, ok bool) {
 // isTight reports whether the room of deleted data is needed soon.
 func (m *spaceMonitor) isTight() bool { return m.free.Load() > 0 && m.lasting.Load() < m.enough() }
 
-// enough returns the free space with which a full store has room again.
+// enough returns the free space with which a full store has room again at once.
 func (m *spaceMonitor) enough() uint64 { return m.reserve + m.reserve/4 }
 
 // flushWhileFull frees the room of the log, and of deleted messages that are only there. Pebble
