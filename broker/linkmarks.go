@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -83,11 +84,30 @@ func (m *mailbox) readMarks() (map[string]link.Mark, error) {
 	return marks, err
 }
 
-// recallTransfer sets m.transfer to what the store has.
-func (m *mailbox) recallTransfer() {
+// noteNewFilters reads m.transfer, and adds the filters that await their first connect. It is called
+// before the session gets its subscriptions. wasParked says that it has missed messages.
+func (m *mailbox) noteNewFilters(bt *batch, wasParked bool) {
 	// A store reports its own failure, and a start checks the format.
 	if data, found, _ := m.b.store.Get(format.BridgeTransferTable, m.o.ID); found {
 		_ = format.BridgeTransfer.Unmarshal(data, &m.transfer)
+	}
+	known, hasNew := make(map[string]string), false
+	for _, s := range m.o.Filters {
+		known[s.Filter] = cmp.Or(m.o.RemoteFilters[s.Filter], s.Filter)
+		before, wasKnown := m.transfer.Known[s.Filter]
+		isNew := !wasKnown
+		if m.o.Stored {
+			_, isSubscribed := m.b.router.Find(m.sub, s.Filter)
+			isNew = !isSubscribed || wasParked
+		}
+		if isNew || wasKnown && before != known[s.Filter] {
+			m.transfer.Begin(s.Filter)
+			hasNew = true
+		}
+	}
+	if hasNew || !maps.Equal(known, m.transfer.Known) {
+		m.transfer.Known = known
+		m.stageTransfer(bt)
 	}
 }
 
@@ -122,7 +142,8 @@ func (c linkConn) fillRecord() (err error) {
 		linkConn: c, box: &pe.link.mailbox, repeatsOneWay: !pe.sessionPresent || !pe.isUnio,
 	}
 	if !pe.link.hasReadMarks {
-		if f.marks, err = f.box.readMarks(); err != nil {
+		f.marks, err = f.box.readMarks()
+		if err != nil {
 			return fmt.Errorf("read which retained messages the remote broker lacks: %w", err)
 		}
 	}
@@ -157,7 +178,8 @@ func (f *recordFiller) addValues(s store.Subscription) (err error) {
 		mark, isMarked := f.marks[m.Topic]
 		delete(f.marks, m.Topic)
 		c.Replaced, c.IsStored = mark.Replaced, isMarked
-		switch isDue := isMarked || sendsAll && (isNew || !c.IsTwoWay); {
+		isDue := isMarked || sendsAll && (isNew || !c.IsTwoWay)
+		switch {
 		case isDue && f.maySend(m, options):
 			// A broker that is not known to be Unio gets these at its next connect anyway.
 			f.add(c, c.IsTwoWay || f.peer.isUnio)

@@ -168,7 +168,8 @@ func (c linkConn) sendCopiesDirectly(bt *batch) {
 func (pe *peer) needsCopy(d *store.Delivery) bool {
 	// The other broker may know the packet id of a delivery in any other state.
 	isUnsent := d.State == store.Queued && (!d.Uncertain || d.QoS < 2)
-	return !isUnsent || !link.IsCopy(d.Message) || pe.link.mailbox.record.NeedsCopy(d.Message)
+	return !isUnsent || !d.Message.Retain || !link.IsCopy(d.Message) ||
+		pe.link.mailbox.record.NeedsCopy(d.Message)
 }
 
 // noteLeftChange is called for a retained message that has left. d has its Message.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -83,6 +82,9 @@ type MailboxOptions struct {
 	// TwoWay, if it is set, selects the topics that the other broker of a Link sends, too. Their
 	// retained messages are sent again only if this broker has changed them. It must not wait.
 	TwoWay func(topic string) bool
+	// RemoteFilters has what the Filters of a Link stand for at the other broker, where that
+	// differs. If it changes, the other broker gets all retained messages of the filter.
+	RemoteFilters map[string]string
 	// Once says that the mailbox gets one copy of a message, even if several filters match.
 	Once bool
 	// StoreQoS0 says that messages at QoS 0 wait in the Store, too.
@@ -279,29 +281,14 @@ func (m *mailbox) subscribe() (known chan struct{}) {
 			m.b.router.removeSubscription(bt, m.sub, filter)
 		}
 	}
-	isLink, hasNew := m.record != nil, false
-	if isLink {
-		m.recallTransfer()
+	if m.record != nil {
+		m.noteNewFilters(bt, wasParked)
 	}
 	for _, s := range m.o.subscriptions() {
 		has, ok := m.b.router.Find(m.sub, s.Filter)
-		// A Link sends the retained messages of new subscriptions to the other broker. After
-		// parking, which had removed the subscriptions, all of them are new.
-		if (!ok || wasParked) && isLink && !slices.Contains(m.transfer.Known, s.Filter) {
-			m.transfer.Begin(s.Filter)
-			hasNew = true
-		}
 		if !ok || has.Options != s.Options || has.ID != s.ID {
 			m.b.router.addSubscription(bt, m.sub, s)
 		}
-	}
-	var filters []string
-	if isLink && !m.o.Stored {
-		filters = slices.Sorted(maps.Keys(wanted))
-	}
-	if hasNew || !slices.Equal(filters, m.transfer.Known) {
-		m.transfer.Known = filters
-		m.stageTransfer(bt)
 	}
 	// Without a cluster there is no other broker to wait for.
 	if !m.b.mode.announce(bt, false) {

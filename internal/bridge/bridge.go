@@ -168,8 +168,10 @@ func (b *bridge) mailbox() broker.MailboxOptions {
 		StoreQoS0: b.cfg.StoreQoS0,
 	}
 	o.MaxMessages, o.Floor = b.cfg.room.messages, b.cfg.room.floor
+	o.RemoteFilters = make(map[string]string)
 	for _, l := range b.cfg.Topics {
 		if l.Out {
+			o.RemoteFilters[l.Local+l.Pattern] += l.Remote + l.Pattern
 			options := mqtt.SubscribeOptions(l.QoS).Bridged()
 			o.Filters = append(o.Filters,
 				store.Subscription{Filter: l.Local + l.Pattern, Options: byte(options)})

@@ -157,6 +157,20 @@ func TestABridgeKeepsItsQueueUnderANewHostName(t *testing.T) {
 	}
 }
 
+func TestALineWithAnotherPrefixHasAFirstConnect(t *testing.T) {
+	t.Parallel()
+	edge, hub := begin(t), begin(t)
+	edge.retain("z/1 on")
+	line := config.BridgeTopic{Pattern: "z/#", In: true, Out: true, QoS: 1}
+	edge.configure(to(hub, "x", 5, line))
+	hub.expect("z/1 on")
+	testenv.Until(t, "all is acknowledged",
+		func() bool { return edge.bridges.List()[0].Queue == 0 })
+	line.Remote = "site/"
+	edge.restart(to(hub, "x", 5, line))
+	hub.expect("site/z/1 on")
+}
+
 func TestTransfersKeepTheirFormat(t *testing.T) {
 	t.Parallel()
 	s := begin(t)
@@ -166,7 +180,9 @@ func TestTransfersKeepTheirFormat(t *testing.T) {
 		now, _, _ = s.broker.Store().Get(format.BridgeTransferTable, "local.x")
 		return now != nil
 	})
-	if was := golden.Read(t, "transfer-1.json", now); string(was) != string(now) {
+	// The golden file has no field "known", which may be absent.
+	was := strings.TrimSuffix(string(golden.Read(t, "transfer-1.json", now)), "}")
+	if want := was + `,"known":{"a/#":"a/#"}}`; string(now) != want {
 		t.Errorf("it is now %s", now)
 	}
 }

@@ -22,8 +22,8 @@ type Mark struct {
 type Transfer struct {
 	// Filters has, as its keys, the filters whose topics all count as lacking at the next connect.
 	Filters map[string]string `json:"filters,omitempty"`
-	// Known has the filters of a mailbox that is not stored, and so cannot tell which are new.
-	Known []string `json:"known,omitempty"`
+	// Known has, for each filter, the one that stands for its topics at the other broker.
+	Known map[string]string `json:"known,omitempty"`
 	// Dropped has, by topic, the CRC-32 of a payload that an operator has dropped. A copy of it
 	// could block the bridge again.
 	Dropped map[string]uint32 `json:"dropped,omitempty"`
@@ -70,6 +70,7 @@ func IsCopy(m *store.Message) bool { return bytes.HasSuffix(m.Properties, encode
 
 func markAsCopy(m *store.Message) *store.Message {
 	marked := *m
+	marked.Retain = true
 	if !IsCopy(m) {
 		marked.Properties = slices.Concat(m.Properties, encodedCopyProperty)
 	}
