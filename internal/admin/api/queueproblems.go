@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/amount"
 	"github.com/uniomq/unio/internal/lib/clip"
 	"github.com/uniomq/unio/internal/lib/limits/queueroom"
 	"github.com/uniomq/unio/internal/lib/terminal"
@@ -139,7 +140,7 @@ func ofRoom(s broker.Session, q broker.Queue, rate float64) (_ Finding, isProble
 	case untilAbandoned <= 0 && q.Messages >= queueroom.SessionFloor:
 		f.Subject = "abandoned"
 		f.Text = fmt.Sprintf("the client has been away for %s, so its queue of %d messages takes "+
-			"no more", about(room.Absence), q.Messages)
+			"no more", amount.About(room.Absence), q.Messages)
 	case room.FillsDisk && 2*q.Messages >= room.Capacity:
 		f.Text = fmt.Sprintf("%d messages are queued, and the disk or the quota has room for about %d",
 			q.Messages, room.Capacity) +
@@ -156,7 +157,8 @@ func ofRoom(s broker.Session, q broker.Queue, rate float64) (_ Finding, isProble
 			f.Subject = "abandoned"
 		}
 		f.Text = fmt.Sprintf("the client has been away for %s, and %d messages are queued for it. "+
-			"In %s its queue takes no more", about(room.Absence), q.Messages, about(untilAbandoned))
+			"In %s its queue takes no more", amount.About(room.Absence), q.Messages,
+			amount.About(untilAbandoned))
 	default:
 		return f, false
 	}
@@ -169,14 +171,9 @@ func forecast(consequence string, left int, rate float64) string {
 	if rate <= 0 {
 		return ". The queue does not grow at present"
 	}
-	const century = 100 * 365 * day
-	timeLeft := time.Duration(min(float64(left)/rate, century.Seconds()) * float64(time.Second))
-	count, unit := rate, "a second"
-	if rate < 1 {
-		count, unit = max(rate*time.Hour.Seconds(), 1), "an hour"
-	}
+	count, unit := amount.Rate(rate)
 	return fmt.Sprintf(". The queue grows by %.0f %s, and %s in about %s", count, unit, consequence,
-		about(timeLeft))
+		amount.About(amount.TimeFor(left, rate)))
 }
 
 // remedy says what to do about the long queue of a session.
@@ -197,17 +194,4 @@ func remedy(s broker.Session) string {
 	command = append(command, terminal.Quote(clip.End(s.ID(), clip.Name)))
 	return "Reconnect the client or, if it is gone for good, remove its session: " +
 		strings.Join(command, " ")
-}
-
-// about returns a duration in the largest unit of which it has at least two.
-func about(d time.Duration) string {
-	for _, unit := range []struct {
-		length time.Duration
-		name   string
-	}{{day, "days"}, {time.Hour, "hours"}, {time.Minute, "minutes"}} {
-		if d >= 2*unit.length {
-			return fmt.Sprintf("%d %s", d.Round(unit.length)/unit.length, unit.name)
-		}
-	}
-	return fmt.Sprintf("%d seconds", max(d.Round(time.Second)/time.Second, 2))
 }
