@@ -216,6 +216,10 @@ type Peer struct {
 	// Rejected is called for each message that is given up because the other broker has refused it
 	// with a reason code. It must not wait.
 	Rejected func(mqtt.ReasonCode)
+	// Keep, if it is set, is called for each such message, too. It may stage values of the
+	// mailbox's shard in tx, which removes the message from the queue. Its result, unless it is
+	// nil, is called at the end of tx. Neither may wait.
+	Keep func(r Refusal, tx *store.Tx) (done func(error))
 	// Unannounced, if it is set, is called instead of Rejected if Announce is refused.
 	Unannounced func(mqtt.ReasonCode)
 	// Retried is called each time a message is sent again on this connection, because the other

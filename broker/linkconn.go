@@ -77,6 +77,7 @@ func (c linkConn) handleAck(frame []byte, bt *batch) error {
 	if c.isTooLate(a) {
 		return nil
 	}
+	refusal := c.peer.refusalIn(a)
 	if c.peer.flights.Keeps(a, bt.now) {
 		c.pump(bt)
 		return nil
@@ -88,6 +89,7 @@ func (c linkConn) handleAck(frame []byte, bt *batch) error {
 	}
 	if out.Known {
 		c.peer.acknowledged(a, out)
+		c.peer.keep(bt, refusal)
 	}
 	c.afterAck(bt, out)
 	if !c.peer.link.mailbox.record.IsEmpty() {

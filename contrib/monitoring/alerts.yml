@@ -185,3 +185,22 @@ groups:
         annotations:
           summary: "The bridge {{ $labels.bridge }} of {{ $labels.instance }} is not connected, or is blocked"
           description: "unio bridge list shows why."
+
+      - alert: UnioBridgeBehind
+        expr: unio_bridge_catch_up_seconds != 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "The bridge {{ $labels.bridge }} of {{ $labels.instance }} is more than 5 minutes behind"
+          description: >-
+            {{ with printf "rate(unio_bridge_messages_sent_total{instance=%q,bridge=%q}[1m])" $labels.instance $labels.bridge | query -}}
+            It sends {{ . | first | value | humanize }} messages a second. {{ end -}}
+            {{ if gt $value 0.0 }}It catches up in about {{ $value | humanizeDuration }}.{{ else }}It does not catch up.{{ end }}
+
+      - alert: UnioBridgeDeadLetters
+        expr: unio_bridge_dead_letters > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "The bridge {{ $labels.bridge }} of {{ $labels.instance }} keeps {{ $value }} messages that the remote broker has refused"
+          description: "unio bridge letters shows them, and unio bridge retry sends them again."

@@ -20,6 +20,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/bridge/deadletter"
 	"github.com/uniomq/unio/internal/lib/backoff"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/part"
@@ -44,6 +45,8 @@ type bridge struct {
 
 	// link is nil if the bridge does not run here.
 	link atomic.Pointer[broker.Link]
+	// letters is nil unless the bridge runs here, and its session is stored.
+	letters atomic.Pointer[deadletter.Letters]
 
 	// outdated is set while a reload has other settings for the bridge, which wait for the end of
 	// its connection.
@@ -57,8 +60,9 @@ type bridge struct {
 	// needs311 has the addresses that have accepted MQTT 3.1.1 right after they had refused 5.0.
 	needs311 map[config.BridgeAddress]bool
 
-	status status
-	search search // for the machine that runs the bridge
+	status  status
+	backlog backlogWatch
+	search  search // for the machine that runs the bridge
 }
 
 // start starts the bridge. If the broker is alone, messages wait for the bridge from the time that
@@ -146,6 +150,7 @@ const openRetry = time.Second
 
 // leave ends what this machine has of the bridge, because another one runs it now.
 func (b *bridge) leave() {
+	b.letters.Store(nil)
 	if l := b.link.Swap(nil); l != nil {
 		l.Close(false)
 	}
@@ -195,7 +200,12 @@ func (b *bridge) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := b.remember(true); err != nil {
+	// This commit also waits for the last dead letters of an earlier Link.
+	err = b.remember(true)
+	if err == nil {
+		err = b.openLetters(link)
+	}
+	if err != nil {
 		link.Close(false)
 		return err
 	}

@@ -174,7 +174,7 @@ func (b *bridge) peer(address string, m manner) broker.Peer {
 		},
 		Resent:   func() { b.status.resent.Add(1) },
 		Retried:  func() { b.status.retried.Add(1) },
-		Rejected: b.rejected, Blocked: b.blocked,
+		Rejected: b.rejected, Keep: b.keep, Blocked: b.blocked,
 		Unannounced: func(code mqtt.ReasonCode) {
 			b.warn("the remote broker refuses the state on %s: %s. 'notifications_local_only "+
 				"true' does not send it", b.cfg.NotificationTopic, code.String())

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/bridge/deadletter"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/retired"
@@ -56,7 +57,10 @@ func remember(s store.Store, id, name string, has bool) error {
 		}
 	}
 	s.Commit(tx)
-	return <-done
+	if err := <-done; err != nil || has {
+		return err
+	}
+	return deadletter.DeleteAll(s, id)
 }
 
 func ownerOf(name string) retired.Owner { return retired.Owner{Kind: retired.Bridge, Name: name} }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/bridge/deadletter"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/keyring"
@@ -107,6 +108,8 @@ func New(o Options) *Bridges {
 	o.Retired.AfterDelete(retired.Bridge, func(id string) {
 		_ = remember(s.broker.Store(), id, "", false) // The next start tries again.
 	})
+	o.Retired.CountAlso(retired.Bridge,
+		func(id string) int64 { return deadletter.Count(s.broker.Store(), id) })
 	return s
 }
 

@@ -94,6 +94,7 @@ func (r *Status) numbers() map[string]string {
 		"connections": count(r.Connections), "failures": count(r.Failures),
 		"resent": count(r.Resent), "rejected": count(r.Rejected), "ignored": count(r.Ignored),
 		"retried": count(r.Retried), "conflicts": count(r.Conflicts),
+		"dead_letters": strconv.Itoa(r.DeadLetters), "dropped_dead_letters": count(r.DroppedLetters),
 	}
 	for cause, n := range r.Dropped {
 		all["dropped/"+strings.ReplaceAll(cause, " ", "_")] = count(n)
@@ -116,6 +117,10 @@ func (b *bridge) report() Status {
 		}
 	}
 	s.Fallback = s.Fallback && !b.cfg.NegotiatesVersion
+	if letters := b.letters.Load(); letters != nil {
+		s.DeadLetters, s.LetterCause = letters.Status()
+	}
+	s.Behind = b.backlog.note(time.Now(), &s)
 	s.Pending, s.Summary = b.outdated.Load(), errortext.Sentence(s.Cause)
 	return s
 }

@@ -51,6 +51,11 @@ type Status struct {
 	// seconds the oldest one has waited, at least.
 	Queue int     `json:"queue"`
 	Age   float64 `json:"age"`
+	// Behind is set while the bridge sends, but Age is above five minutes.
+	Behind *Backlog `json:"behind,omitempty"`
+	// DeadLetters are the rejected messages that are kept. LetterCause is that of the newest one.
+	DeadLetters int    `json:"dead_letters"`
+	LetterCause string `json:"dead_letter_cause,omitempty"`
 	// The numbers below are since the start of the broker.
 	MessagesIn  int64 `json:"messages_in"`
 	MessagesOut int64 `json:"messages_out"`
@@ -63,16 +68,27 @@ type Status struct {
 	// Retried is how often a message was sent again because the other broker had refused it for
 	// now, or had not acknowledged it.
 	Retried int64 `json:"retried,omitempty"`
-	// Rejected are messages that were given up because the other broker has refused them.
+	// Rejected are messages that have left the queue because the other broker has refused them.
 	Rejected int64 `json:"rejected"`
 	// Conflicts are retained messages of the other broker for topics that this one had changed, too.
 	Conflicts int64 `json:"conflicts,omitempty"`
+	// DroppedLetters are the rejected messages that are lost: newer dead letters have displaced
+	// them, or the bridge keeps none.
+	DroppedLetters int64 `json:"dropped_dead_letters"`
 	// Dropped are messages that the bridge has not got, or has not sent, by their causes.
 	Dropped map[string]int64 `json:"dropped,omitempty"`
 	// Ignored are messages of the other broker that no topic line asks for.
 	Ignored int64 `json:"ignored"`
 	// Lossy says what to do about the messages that the bridge drops while it is not connected.
 	Lossy string `json:"-"`
+}
+
+// Refusals says what the remote broker has refused, if the bridge has dead letters.
+func (r *Status) Refusals() string {
+	if r.DeadLetters == 0 {
+		return ""
+	}
+	return "the remote broker has refused messages: " + r.LetterCause
 }
 
 // OldestMessage is the message that a bridge sends next.
@@ -86,6 +102,7 @@ type OldestMessage struct {
 type status struct {
 	messagesIn, messagesOut, bytesIn, bytesOut atomic.Int64
 	resent, retried, rejected, conflicts       atomic.Int64
+	droppedLetters                             atomic.Int64
 	ignored                                    tally
 	dropped                                    [broker.DropCauses]tally
 	// fallsBack is set if the attempt, or its connection, uses 3.1.1.
@@ -114,6 +131,7 @@ func (s *status) inherit(old *status) {
 	s.down = old.down
 	old.mu.Unlock()
 	s.rejected.Store(old.rejected.Load())
+	s.droppedLetters.Store(old.droppedLetters.Load())
 	for i := range s.dropped {
 		s.dropped[i].Store(old.dropped[i].Load())
 	}
@@ -254,7 +272,8 @@ func (s *status) report(name string, got uint64, waiting int) Status {
 		BytesIn: s.bytesIn.Load(), BytesOut: s.bytesOut.Load(), Connections: s.accepted,
 		Failures: s.failures, Resent: s.resent.Load(), Rejected: s.rejected.Load(),
 		Ignored: s.ignored.Load(), Retried: s.retried.Load(), Conflicts: s.conflicts.Load(),
-		Fallback: s.state == Connected && s.fallsBack.Load(),
+		DroppedLetters: s.droppedLetters.Load(),
+		Fallback:       s.state == Connected && s.fallsBack.Load(),
 	}
 	if s.cause != nil {
 		r.Cause, r.DownSince = s.cause.Error(), s.down

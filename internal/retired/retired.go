@@ -68,7 +68,9 @@ type Keeper struct {
 	broker  *broker.Broker
 	sweeper part.Periodic
 	cleanUp map[string]func(id string) // The keys are kinds.
-	losses  losses
+	// countOthers has, by kind, the functions of CountAlso.
+	countOthers map[string]func(id string) int64
+	losses      losses
 	// configured takes only the first configuration, because no reload moves the store.
 	configured sync.Once
 
@@ -85,7 +87,10 @@ type Keeper struct {
 
 // New returns the Keeper of a server.
 func New(log *slog.Logger, b *broker.Broker) *Keeper {
-	return &Keeper{log: log, broker: b, cleanUp: make(map[string]func(string))}
+	return &Keeper{
+		log: log, broker: b, cleanUp: make(map[string]func(string)),
+		countOthers: make(map[string]func(string) int64),
+	}
 }
 
 // AfterDelete sets the function that removes what else the store has about a deleted mailbox of a
@@ -94,6 +99,23 @@ func (k *Keeper) AfterDelete(kind string, cleanUp func(id string)) {
 	if k != nil {
 		k.cleanUp[kind] = cleanUp
 	}
+}
+
+// CountAlso sets the function that counts the messages which a mailbox of a kind has outside its
+// queue. They are retired with it. Call it before Start.
+func (k *Keeper) CountAlso(kind string, count func(id string) int64) {
+	if k != nil {
+		k.countOthers[kind] = count
+	}
+}
+
+// Messages returns how many messages would be retired with a mailbox of a kind.
+func (k *Keeper) Messages(kind string, session broker.Session) int64 {
+	n := Count(session)
+	if countOthers := k.countOthers[kind]; countOthers != nil {
+		n += countOthers(session.ID())
+	}
+	return n
 }
 
 // Prepare implements part.Part.
@@ -147,7 +169,8 @@ func (k *Keeper) retire(id string, o Owner, evenEmpty bool) (taken bool) {
 	}
 	_, found, err := k.find(id)
 	if err == nil && !found {
-		m := Mailbox{Owner: o, ID: id, Since: clock.Now().UnixMilli(), Messages: Count(session)}
+		m := Mailbox{Owner: o, ID: id, Since: clock.Now().UnixMilli()}
+		m.Messages = k.Messages(o.Kind, session)
 		if m.Messages == 0 && !evenEmpty {
 			return false
 		}

@@ -83,6 +83,18 @@ type Flights struct {
 // All returns the messages, the oldest first. They are valid until the next change.
 func (fs *Flights) All() []Flight { return fs.all }
 
+// Find returns the message with a packet id, or nil. It is valid until the next change.
+func (fs *Flights) Find(packetID uint16) *Flight {
+	if i := fs.indexOf(packetID); i >= 0 {
+		return &fs.all[i]
+	}
+	return nil
+}
+
+func (fs *Flights) indexOf(packetID uint16) int {
+	return slices.IndexFunc(fs.all, func(f Flight) bool { return f.PacketID == packetID })
+}
+
 // HasDue reports whether a message must be sent again.
 func (fs *Flights) HasDue() bool { return fs.due > 0 }
 
@@ -106,7 +118,7 @@ func (fs *Flights) HoldsBack(now time.Time) bool {
 // Keeps handles an acknowledgement. It reports whether the message stays in flight, because the
 // other broker may accept it later.
 func (fs *Flights) Keeps(a *mqtt.Ack, now time.Time) bool {
-	i := slices.IndexFunc(fs.all, func(f Flight) bool { return f.PacketID == a.PacketID })
+	i := fs.indexOf(a.PacketID)
 	// The session judges a PUBCOMP, an unknown packet id and an answer of the wrong kind.
 	if i < 0 || a.Kind == mqtt.PUBCOMP || (a.Kind == mqtt.PUBACK) != (fs.all[i].QoS == 1) {
 		return false

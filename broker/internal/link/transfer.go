@@ -68,6 +68,13 @@ var encodedCopyProperty = func() []byte {
 // IsCopy reports whether a message has come from Record.TakeLacking.
 func IsCopy(m *store.Message) bool { return bytes.HasSuffix(m.Properties, encodedCopyProperty) }
 
+// WithoutCopyMark returns a message as it was before Record.TakeLacking.
+func WithoutCopyMark(m *store.Message) *store.Message {
+	plain := *m
+	plain.Properties = bytes.TrimSuffix(m.Properties, encodedCopyProperty)
+	return &plain
+}
+
 func markAsCopy(m *store.Message) *store.Message {
 	marked := *m
 	marked.Retain = true

@@ -55,6 +55,7 @@ func (f Feature) Routes(a *admin.API, m *fanout.Nodes) {
 		"The broker", "List bridges"), f.list(m))
 	f.mountChanges(a)
 	f.mountDrop(a, m)
+	f.mountLetters(a, m)
 }
 
 // list returns the handler for the list of bridges. It has each of them once, as the machine

@@ -19,7 +19,6 @@ type queuedMessage struct {
 
 // mountDrop adds the operation that drops the oldest message of a bridge, on any node.
 func (f Feature) mountDrop(a *admin.API, m *fanout.Nodes) {
-	const unknown = "unknown_name"
 	drop := fanout.Add(m, "bridge-drop", func(ctx context.Context, in queuedMessage) (bool, error) {
 		switch err := f.DropOldest(ctx, in.Name, in.Message); {
 		case errors.Is(err, bridge.ErrNotHere):

@@ -48,6 +48,9 @@ func (f Feature) Metrics() []metrics.Metric {
 		number("unio_bridge_queue_age_seconds", metrics.Gauge, "seconds",
 			"How long the oldest queued message has waited, as a lower bound.",
 			func(b *bridge.Status) int64 { return int64(b.Age) }),
+		number("unio_bridge_catch_up_seconds", metrics.Gauge, "seconds",
+			"How long a bridge that is more than 5 minutes behind needs to empty its queue, or -1 "+
+				"if the queue does not shrink. It is 0 for any other bridge.", catchUpSeconds),
 		number("unio_bridge_messages_received_total", metrics.Counter, "",
 			"Messages from the remote broker.",
 			func(b *bridge.Status) int64 { return b.MessagesIn }),
@@ -65,18 +68,35 @@ func (f Feature) Metrics() []metrics.Metric {
 				"acknowledge.",
 			func(b *bridge.Status) int64 { return b.Retried }),
 		number("unio_bridge_messages_rejected_total", metrics.Counter, "",
-			"Messages discarded because the remote broker rejected them.",
+			"Messages that the remote broker rejected permanently.",
 			func(b *bridge.Status) int64 { return b.Rejected }),
 		number("unio_bridge_conflicts_total", metrics.Counter, "",
 			"Retained messages of the remote broker that were not retained, because this broker "+
 				"had changed their topic too.",
 			func(b *bridge.Status) int64 { return b.Conflicts }),
+		number("unio_bridge_dead_letters", metrics.Gauge, "",
+			"Rejected messages that are kept for a retry.",
+			func(b *bridge.Status) int64 { return int64(b.DeadLetters) }),
+		number("unio_bridge_dropped_dead_letters_total", metrics.Counter, "",
+			"Rejected messages that were dropped to make room for newer ones, or because the "+
+				"bridge has a clean session.",
+			func(b *bridge.Status) int64 { return b.DroppedLetters }),
 		from.Metric(metrics.Metric{
 			Name: "unio_bridge_messages_dropped_total", Kind: metrics.Counter,
 			Labels: []string{"bridge", "cause"},
 			Help:   "Messages that the bridge dropped or did not send, by cause.",
 		}, listDrops),
 	}
+}
+
+func catchUpSeconds(b *bridge.Status) int64 {
+	switch {
+	case b.Behind == nil || !b.Behind.IsMeasured:
+		return 0
+	case b.Behind.SecondsLeft == 0:
+		return -1
+	}
+	return max(int64(b.Behind.SecondsLeft), 1)
 }
 
 func listDrops(all []bridge.Status, add metrics.Adder) {

@@ -8,11 +8,12 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	adminapi "github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/bridge"
+	"github.com/uniomq/unio/internal/lib/terminal"
 	"github.com/uniomq/unio/internal/observe/incident"
 )
 
-// Problems returns the bridges of this node that pass no messages on, have given up some, or still
-// have their old settings.
+// Problems returns the bridges of this node that pass no messages on, have given up some, are
+// behind, or still have their old settings.
 func (f Feature) Problems(*admin.Caller) (all []adminapi.Finding) {
 	inactive := f.Inactive()
 	for _, name := range slices.Sorted(maps.Keys(inactive)) {
@@ -24,6 +25,14 @@ func (f Feature) Problems(*admin.Caller) (all []adminapi.Finding) {
 	for _, b := range f.List() {
 		if found, ok := troubleOf(&b); ok {
 			all = append(all, found)
+		}
+		all = append(all, refusalsOf(&b)...)
+		if b.Behind != nil {
+			all = append(all, adminapi.Finding{
+				Kind: "bridge", Name: b.Name, Address: b.Address, Subject: "behind",
+				Count: b.Queue, Unit: adminapi.UnitQueued, Text: b.Behind.Text,
+				Important: true, Premature: !b.Behind.IsMeasured,
+			})
 		}
 		if b.Fallback {
 			all = append(all, adminapi.Finding{
@@ -64,10 +73,6 @@ func troubleOf(b *bridge.Status) (found adminapi.Finding, ok bool) {
 	switch {
 	case b.Cause != "" && b.State != bridge.Connected && b.State != bridge.Idle:
 		return outageOf(b), true
-	case b.Rejected > 0:
-		found.Count, found.Unit = adminapi.CountOf(b.Rejected), adminapi.UnitDropped
-		found.Subject = "rejected"
-		found.Text = b.Address + " has rejected messages since startup"
 	case unauthorized > 0:
 		found.Count, found.Unit = adminapi.CountOf(unauthorized), adminapi.UnitDropped
 		found.Text = "it has dropped messages that the rules do not allow: see local_username"
@@ -75,6 +80,25 @@ func troubleOf(b *bridge.Status) (found adminapi.Finding, ok bool) {
 		return found, false
 	}
 	return found, true
+}
+
+// refusalsOf returns the problems of a bridge whose remote broker has refused messages. They are
+// warnings, because it may do that on purpose.
+func refusalsOf(b *bridge.Status) (all []adminapi.Finding) {
+	add := func(count int64, unit, subject, text string) {
+		if count > 0 {
+			all = append(all, adminapi.Finding{
+				Kind: "bridge", Name: b.Name, Address: b.Address, Subject: subject, Text: text,
+				Count: adminapi.CountOf(count), Unit: unit, Important: true,
+			})
+		}
+	}
+	add(int64(b.DeadLetters), adminapi.UnitMessages, adminapi.HasDeadLetters,
+		adminapi.HasDeadLetters+", because "+b.Refusals()+". When it accepts them, retry them: "+
+			"unio bridge retry "+terminal.Quote(b.Name))
+	add(b.DroppedLetters, adminapi.UnitDropped, "rejected", "it has dropped messages that the "+
+		"remote broker has refused, because its dead letters were full or its session is clean")
+	return all
 }
 
 // outageOf describes a bridge that is blocked, or not connected.

@@ -47,11 +47,12 @@ type flags struct {
 func Command(load func(file string) (*config.Config, error)) *cobra.Command {
 	f := &flags{load: load}
 	cmd := &cobra.Command{
-		Use:   "bridge {list | test NAME | drop NAME} [-c FILE]",
+		Use:   "bridge {list | {test | drop | letters | retry | discard} NAME} [-c FILE]",
 		Short: "Show and test the connections to other brokers",
 		Long: `Bridge is about the bridges of a configuration, which begin with a line "connection NAME".
 List asks the running broker what they do. Test connects by itself, and says step by step
-what works. Drop removes a message that holds up the others.`,
+what works. Drop removes a message that holds up the others. Letters shows the messages that
+the remote broker has refused, retry sends them again, and discard deletes them.`,
 		Args:                  exit.NoArguments,
 		DisableFlagsInUseLine: true,
 		RunE:                  exit.NoSubcommand,
@@ -59,6 +60,7 @@ what works. Drop removes a message that holds up the others.`,
 	cmd.PersistentFlags().StringVarP(&f.configFile, "config-file", "c",
 		installation.System().ConfigFile(), "the broker's configuration `FILE`")
 	cmd.AddCommand(f.list(), f.test(), f.drop())
+	cmd.AddCommand(operator.BridgeLetters(load)...)
 	return cmd
 }
 
@@ -193,14 +195,15 @@ func (f *flags) print(cmd *cobra.Command, all []bridge.Status) error {
 		return json.NewEncoder(out).Encode(all)
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "NAME\tSTATE\tSINCE\tADDRESS\tQUEUE\tAGE\tSENT\tRECEIVED\tDROPPED\tCAUSE")
+	fmt.Fprintln(w,
+		"NAME\tSTATE\tSINCE\tADDRESS\tQUEUE\tAGE\tSENT\tRECEIVED\tDROPPED\tDEAD LETTERS\tCAUSE")
 	for _, s := range all {
-		dropped := s.Rejected
+		dropped := s.DroppedLetters
 		for _, n := range s.Dropped {
 			dropped += n
 		}
 		if s.State == bridge.Elsewhere && s.Node != "" { // only that node has the numbers
-			fmt.Fprintf(w, "%s\truns on %s%s\t%s\n", s.Name, s.Node, strings.Repeat("\t-", 7),
+			fmt.Fprintf(w, "%s\truns on %s%s\t%s\n", s.Name, s.Node, strings.Repeat("\t-", 8),
 				cmp.Or(s.Summary, s.Cause))
 			continue
 		}
@@ -208,11 +211,20 @@ func (f *flags) print(cmd *cobra.Command, all []bridge.Status) error {
 		if !s.DownSince.IsZero() {
 			since = s.DownSince
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%.0fs\t%d\t%d\t%d\t%s\n", s.Name, s.State,
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%.0fs\t%d\t%d\t%d\t%d\t%s\n", s.Name, s.State,
 			since.Local().Format(time.DateTime), s.Address, s.Queue, s.Age, s.MessagesOut,
-			s.MessagesIn, dropped, cmp.Or(s.Summary, s.Cause))
+			s.MessagesIn, dropped, s.DeadLetters, troubleOf(&s))
 	}
 	return w.Flush()
+}
+
+// troubleOf returns the column CAUSE.
+func troubleOf(s *bridge.Status) string {
+	all := []string{cmp.Or(s.Summary, s.Cause), s.Refusals()}
+	if s.Behind != nil {
+		all = append(all, s.Behind.Text)
+	}
+	return strings.Join(slices.DeleteFunc(all, func(text string) bool { return text == "" }), "; ")
 }
 
 func (f *flags) test() *cobra.Command {

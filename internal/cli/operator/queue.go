@@ -50,13 +50,10 @@ func (t *streamTarget) peek() *cobra.Command {
 		Use: "peek NAME", Short: "Show the oldest messages of a queue, without taking them",
 		Args: exit.Arguments("NAME"),
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			all, err := t.oldestMessages(cmd, c, args[0], int(wanted)+1)
+			all, err := oldest(cmd, c, queueMessagesPath(args[0]), t.query(), wanted,
+				"the queue has more messages", func(m *queue.PeekedMessage) uint64 { return m.ID })
 			if err != nil {
 				return err
-			}
-			if len(all) > int(wanted) {
-				all = all[:wanted]
-				warn(cmd, "the queue has more messages than are listed. --count N lists more.")
 			}
 			if t.asJSON {
 				return writeJSON(cmd.OutOrStdout(), all...)
@@ -73,18 +70,22 @@ func (t *streamTarget) peek() *cobra.Command {
 	return cmd
 }
 
-func (t *streamTarget) oldestMessages(
-	cmd *cobra.Command, c *client.Client, name string, wanted int,
-) (all []queue.PeekedMessage, _ error) {
-	for query := t.query(); len(all) < wanted; {
-		var page struct{ Items []queue.PeekedMessage }
-		err := c.Do(cmd.Context(), http.MethodGet, queueMessagesPath(name), query, nil, &page)
+// oldest returns the first items of a list whose pages begin after an id. If there are more than
+// the wanted ones, it prints a warning that begins with hasMore.
+func oldest[T any](
+	cmd *cobra.Command, c *client.Client, path string, query url.Values, wanted uint,
+	hasMore string, idOf func(*T) uint64,
+) (all []T, _ error) {
+	for uint(len(all)) <= wanted {
+		var page struct{ Items []T }
+		err := c.Do(cmd.Context(), http.MethodGet, path, query, nil, &page)
 		if err != nil || len(page.Items) == 0 {
 			return all, err
 		}
 		all = append(all, page.Items...)
-		query.Set("after", strconv.FormatUint(all[len(all)-1].ID, 10))
+		query.Set("after", strconv.FormatUint(idOf(&all[len(all)-1]), 10))
 	}
+	warn(cmd, hasMore+" than are listed. --count N lists more.")
 	return all[:wanted], nil
 }
 

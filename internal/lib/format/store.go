@@ -90,6 +90,10 @@ const (
 	BridgeMarkTable = "bridge/marks"
 	BridgeMark      = Version(1)
 
+	// The values are binary, and begin with their version.
+	BridgeLetterTable = "bridge/letters"
+	BridgeLetter      = Version(1)
+
 	ThingTables = "things/" // begins their names
 	Things      = Version(1)
 )

@@ -144,7 +144,7 @@ func (f *Feature) countHere(
 	for i, e := range effects {
 		for _, id := range e.Retires {
 			if session, isHere := f.broker.Session(id, ""); isHere {
-				counts[i].Retired += retired.Count(session)
+				counts[i].Retired += f.Messages(e.Kind, session)
 			}
 		}
 	}

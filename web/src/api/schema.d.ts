@@ -145,6 +145,41 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/bridges/{id}/dead-letters": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** List a bridge's dead letters, oldest first */
+        get: operations["list-bridge-dead-letters"];
+        put?: never;
+        post?: never;
+        /** Delete a bridge's dead letters */
+        delete: operations["purge-bridge-dead-letters"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/bridges/{id}/dead-letters/retry": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Put a bridge's dead letters at the end of its queue */
+        post: operations["retry-bridge-dead-letters"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/bridges/{id}/messages/{message}": {
         parameters: {
             query?: never;
@@ -2722,6 +2757,22 @@ export interface components {
             /** @description cluster nodes that did not respond */
             missing?: string[];
         };
+        BridgeBacklog: {
+            /** @description is false in the first seconds, in which rate and seconds_left are not known */
+            measured: boolean;
+            /**
+             * Format: double
+             * @description the messages that it has sent in a second, over the last minute
+             */
+            rate: number;
+            /**
+             * Format: double
+             * @description until the queue is empty; absent if it does not shrink
+             */
+            seconds_left?: number;
+            /** @description the same as one sentence */
+            text: string;
+        };
         BridgeDefinition: {
             /** @description as in unio.conf, but ca_pem, cert_pem and key_pem have the text of the files */
             options: {
@@ -2731,6 +2782,33 @@ export interface components {
             topics: string[];
             /** @description its secrets. A change of the topics alone keeps those that it names */
             withheld?: string[];
+        };
+        BridgeLetter: {
+            cause: string;
+            /** @description the client id of the publisher */
+            client?: string;
+            /**
+             * Format: date-time
+             * @description when it became a dead letter
+             */
+            failed: string;
+            /** Format: int64 */
+            id: number;
+            payload_base64: string;
+            /**
+             * Format: date-time
+             * @description when it was published
+             */
+            time?: string;
+            /** @description on this broker */
+            topic: string;
+            user?: string;
+        };
+        BridgeLetters: {
+            /** @description at most 20 */
+            items: components["schemas"]["BridgeLetter"][];
+            /** Format: int64 */
+            last: number;
         };
         BridgeOldestMessage: {
             /** Format: int64 */
@@ -2748,18 +2826,26 @@ export interface components {
             address: string;
             /** Format: double */
             age: number;
+            behind?: components["schemas"]["BridgeBacklog"];
             /** Format: int64 */
             bytes_in: number;
             /** Format: int64 */
             bytes_out: number;
             cause?: string;
             /** Format: int64 */
+            conflicts?: number;
+            /** Format: int64 */
             connections: number;
+            dead_letter_cause?: string;
+            /** Format: int64 */
+            dead_letters: number;
             /** Format: date-time */
             down_since?: string;
             dropped?: {
                 [key: string]: number;
             };
+            /** Format: int64 */
+            dropped_dead_letters: number;
             /** Format: int64 */
             failures: number;
             fallback?: boolean;
@@ -5223,6 +5309,10 @@ export interface components {
             /** Format: int32 */
             retain_handling?: number;
         };
+        TakenBridgeLetters: {
+            /** Format: int64 */
+            count: number;
+        };
         TakenLetters: {
             /** Format: int64 */
             count: number;
@@ -6451,6 +6541,189 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "list-bridge-dead-letters": {
+        parameters: {
+            query?: {
+                /** @description last from the previous page */
+                after?: number;
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BridgeLetters"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "purge-bridge-dead-letters": {
+        parameters: {
+            query?: {
+                /** @description only the dead letter with this id */
+                letter?: number;
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TakenBridgeLetters"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "retry-bridge-dead-letters": {
+        parameters: {
+            query?: {
+                /** @description only the dead letter with this id */
+                letter?: number;
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TakenBridgeLetters"];
+                };
             };
             /** @description Unauthorized */
             401: {
