@@ -53,6 +53,10 @@ func (n *negotiation) recognizeBridge() {
 	}
 }
 
+// isRemoteLink reports whether the client is another Unio's Link. That does not send a retained
+// message again that this broker has had for two seconds, so it must be synced by then.
+func (c *conn) isRemoteLink() bool { return c.joinsBrokers && c.ns.role.hello() == nil }
+
 // remoteClockOf returns the clock that a CONNACK shows. asked is when CONNECT was sent.
 func remoteClockOf(ack *mqtt.Connack, asked time.Time) link.RemoteClock {
 	value, _ := findBridgeProperty(&ack.Properties)

@@ -130,6 +130,7 @@ func (bt *batch) commitNow(c *conn) {
 	// What only changes logs may be synced later, which spares flash disks. What only notes sent
 	// and settled deliveries may wait until the store has other work.
 	cm.tx.Patient = cm.forLogs == len(cm.tx.Commands)
+	cm.tx.Urgent = len(cm.retained) > 0 && c != nil && c.isRemoteLink()
 	cm.tx.Deferrable = !cm.tx.Wait && !routes && cm.onlySettles()
 	if c != nil && c.Meter != nil {
 		c.charges().chargeCommit(cm, bt.grown)

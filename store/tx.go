@@ -95,6 +95,8 @@ type Tx struct {
 	// Patient lets a store sync a transaction without Wait some seconds later than others, so that
 	// a trickle of them does not wear out a flash disk.
 	Patient bool
+	// Urgent has a store sync a transaction without Wait within about a second.
+	Urgent bool
 	// Deferrable lets a store keep a transaction without Wait until it has other work, but at most
 	// for about a second. Done is called that much later. It is for transactions that have only
 	// SetSent and Settle.
@@ -109,12 +111,12 @@ type Tx struct {
 	Owners []any
 }
 
-// Reset removes the commands and all references in them, and clears Wait, Patient, Deferrable
-// and Applied.
+// Reset removes the commands and all references in them, and clears Wait, Patient, Urgent,
+// Deferrable and Applied.
 func (tx *Tx) Reset() {
 	clear(tx.Commands)
 	tx.Commands, tx.Wait, tx.Applied = tx.Commands[:0], false, nil
-	tx.Patient, tx.Deferrable = false, false
+	tx.Patient, tx.Urgent, tx.Deferrable = false, false, false
 	clear(tx.Owners)
 	tx.Owners = tx.Owners[:0]
 }

@@ -193,12 +193,25 @@ func (s *Store) write(g *group) error {
 		return s.db.ApplyNoSyncWait(g.batch, pebble.Sync)
 	}
 	err := s.db.Apply(g.batch, pebble.NoSync)
-	if g.isPatient() {
+	switch {
+	case g.isUrgent():
+		s.lazy.hasUrgent.Store(true)
+	case g.isPatient():
 		s.lazy.hasPatient.Store(true)
-	} else {
+	default:
 		s.lazy.hasOrdinary.Store(true)
 	}
 	return err
+}
+
+// isUrgent reports whether the group has a transaction with store.Tx.Urgent.
+func (g *group) isUrgent() bool {
+	for i := range g.works {
+		if tx := g.works[i].tx; tx != nil && tx.Urgent {
+			return true
+		}
+	}
+	return false
 }
 
 // isPatient reports whether the group has only transactions with store.Tx.Patient.

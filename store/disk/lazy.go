@@ -14,7 +14,7 @@ const patientSeconds = 15
 type lazyWrites struct {
 	// These say what was written in this second. They are set after the write, so that the sync
 	// that clears them has it.
-	hasOrdinary, hasPatient atomic.Bool
+	hasOrdinary, hasPatient, hasUrgent atomic.Bool
 	// These belong to Store.watch.
 	seconds int // An ordinary write may wait so long for its sync.
 	syncIn  int // The next sync is due after so many calls of tick. It is 0 if none is needed.
@@ -40,6 +40,9 @@ func (l *lazyWrites) tick() lazyStep {
 	}
 	if l.hasPatient.Swap(false) {
 		l.syncWithin(max(l.seconds, patientSeconds))
+	}
+	if l.hasUrgent.Swap(false) {
+		l.syncWithin(1)
 	}
 	if l.syncIn == 1 {
 		step = syncStep

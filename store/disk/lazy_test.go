@@ -22,7 +22,7 @@ func TestAGroupIsPatientIfAllItsTransactionsAre(t *testing.T) {
 
 func TestLazyWritesAreHandedOverAtOnceAndSyncedLater(t *testing.T) {
 	t.Parallel()
-	// Each letter is a second. A write is ordinary or patient, and a step hands over or syncs.
+	// Each letter is a second. A write is ordinary, patient or urgent. A step hands over or syncs.
 	for _, c := range []struct {
 		delay         time.Duration
 		writes, steps string
@@ -31,6 +31,7 @@ func TestLazyWritesAreHandedOverAtOnceAndSyncedLater(t *testing.T) {
 		{0, "p.................", "..............s..."},
 		{0, "p.o...............", "..s..............."},
 		{3 * time.Second, "o....ooooo..", "h.s..hhshhs."},
+		{3 * time.Second, "ou...", "hs..."},
 		{20 * time.Second, "p....................", "...................s."},
 	} {
 		var l lazyWrites
@@ -39,6 +40,7 @@ func TestLazyWritesAreHandedOverAtOnceAndSyncedLater(t *testing.T) {
 		for _, write := range c.writes {
 			l.hasOrdinary.Store(write == 'o')
 			l.hasPatient.Store(write == 'p')
+			l.hasUrgent.Store(write == 'u')
 			steps = append(steps, ".hs"[l.tick()])
 		}
 		if string(steps) != c.steps {
