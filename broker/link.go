@@ -455,6 +455,7 @@ func (c linkConn) connectPeer() (rest []byte, err error) {
 	if err := c.Net().SetDeadline(time.Time{}); err != nil {
 		return nil, err
 	}
+	roundTrip := time.Since(asked)
 	pe.remoteClock = remoteClockOf(&ack, asked)
 	if !ack.Resumes(&pe.Connect) {
 		pe.link.lost.Store(true)
@@ -465,7 +466,7 @@ func (c linkConn) connectPeer() (rest []byte, err error) {
 		}
 	}
 	seconds := c.agree(&ack)
-	if err := c.takeMailbox(); err != nil {
+	if err := c.takeMailbox(roundTrip); err != nil {
 		return nil, err
 	}
 	c.markSeen(time.Now())
@@ -498,7 +499,7 @@ func (c linkConn) agree(ack *mqtt.Connack) (seconds uint16) {
 }
 
 // takeMailbox gives the session of the mailbox to c, and sends the requests for subscriptions.
-func (c linkConn) takeMailbox() error {
+func (c linkConn) takeMailbox(roundTrip time.Duration) error {
 	b, pe := c.b, c.peer
 	box := &pe.link.mailbox
 	sub := box.sub
@@ -555,7 +556,7 @@ func (c linkConn) takeMailbox() error {
 		}
 		id = before(id)
 	}
-	box.record.Connected(box.o.TwoWay != nil, time.Now())
+	box.record.Connected(box.o.TwoWay != nil, roundTrip, time.Now())
 	c.Lock()
 	c.joinTraces()
 	c.phase.Enter(session.Live)

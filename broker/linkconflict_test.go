@@ -165,3 +165,42 @@ func TestAValueAtQoS0ThatADeadConnectionHasSwallowedIsSentAgain(t *testing.T) {
 		l.complete("z/a", "swallowed")
 	})
 }
+
+// skipPing reads a PINGREQ, and does not answer it.
+func (l *twoWayLink) skipPing() {
+	l.t.Helper()
+	p := l.read()
+	if _, isPing := p.(*mqtt.Pingreq); !isPing {
+		l.t.Fatalf("got %v; want a PINGREQ", p)
+	}
+}
+
+func TestChangesAtQoS0ThatCrossOnAStalledLinkAreAConflict(t *testing.T) {
+	eachTwoWayLink(t, func(l *twoWayLink, _ byte, reconnect func()) {
+		reconnect()
+		l.becomeCalm()
+		injectRetained(l.t, l.b, "z/a", "ours", 0)
+		l.receive("z/a", "ours")
+		l.skipPing()
+		<-time.After(time.Second)
+		l.arrive("theirs")
+		l.expect("ours", 1)
+		l.send(&mqtt.Pingresp{})
+		l.complete("z/a", "ours")
+	})
+}
+
+func TestAValueAtQoS0ThatTheOtherBrokerMayNotHaveSyncedIsSentAgain(t *testing.T) {
+	eachTwoWayLink(t, func(l *twoWayLink, _ byte, reconnect func()) {
+		reconnect()
+		l.becomeCalm()
+		injectRetained(l.t, l.b, "z/a", "unsynced", 0)
+		l.receive("z/a", "unsynced")
+		l.skipPing()
+		l.send(&mqtt.Pingresp{})
+		synctest.Wait()
+		l.leave()
+		reconnect()
+		l.complete("z/a", "unsynced")
+	})
+}

@@ -213,7 +213,7 @@ func (c linkConn) tendRecord(isTick bool) {
 	c.Lock()
 	c.noteAnswered()
 	awaits, isUrgent := box.record.AwaitsPong(time.Now())
-	isUrgent = isUrgent && len(pe.flights.All()) == 0 && pe.subscribed.Load()
+	isUrgent = isUrgent && !pe.flights.IsOvertakenByPong() && pe.subscribed.Load()
 	mustPing := !pe.flights.AwaitsPong() && (awaits && isTick || isUrgent)
 	c.Unlock()
 	if mustPing {

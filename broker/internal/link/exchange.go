@@ -8,6 +8,8 @@ import (
 const (
 	// syncTime is after how long a broker is taken to have synced a message at QoS 0.
 	syncTime = 2 * time.Second
+	// pongSlack is how much longer than the shortest round trip a PINGRESP may take on a free link.
+	pongSlack = 100 * time.Millisecond
 	// The doubt ends after quietPongs answers to PINGREQ without a message between them, and after
 	// maxDoubt at the latest.
 	quietPongs, maxDoubt = 3, time.Minute
@@ -27,17 +29,21 @@ type exchange struct {
 
 	pinged    time.Time     // This is when the PINGREQ has left whose answer comes next, or zero.
 	roundTrip time.Duration // This is the shortest time that an answer has taken.
+	lastTrip  time.Duration // This is the time that the latest one has taken.
 	answered  uint64        // The stored queue has nothing left up to this ordinal.
 }
 
 // Digest returns a sum of a payload that is never 0.
 func Digest(payload []byte) uint64 { return 1<<32 | uint64(crc32.ChecksumIEEE(payload)) }
 
-// Connected begins a connection. hasTwoWay says that some topics go both ways.
-func (r *Record) Connected(hasTwoWay bool, now time.Time) {
+// Connected begins a connection. hasTwoWay says that some topics go both ways. roundTrip is how
+// long CONNACK has taken.
+func (r *Record) Connected(hasTwoWay bool, roundTrip time.Duration, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.exchange = exchange{connection: r.connection + 1, began: now, isInDoubt: hasTwoWay}
+	r.exchange = exchange{
+		connection: r.connection + 1, began: now, isInDoubt: hasTwoWay, roundTrip: roundTrip,
+	}
 	r.lastCopy = 0
 }
 
@@ -84,20 +90,15 @@ func (r *Record) Ponged(newest uint64, isQuiet bool, now time.Time) {
 		return
 	}
 	r.pinged = time.Time{}
-	if r.roundTrip == 0 || now.Sub(pinged) < r.roundTrip {
-		r.roundTrip = now.Sub(pinged)
-	}
+	r.lastTrip = now.Sub(pinged)
+	r.roundTrip = min(r.roundTrip, r.lastTrip)
 	for c := r.oldest(unsynced); c != nil && pinged.Sub(c.since) >= syncTime; {
 		r.deliver(c, newest)
 		c = r.oldest(unsynced)
 	}
 	for c := r.oldest(unread); c != nil && c.isPinged; c = r.oldest(unread) {
 		c.since = now
-		if c.IsTwoWay {
-			r.deliver(c, newest)
-		} else {
-			r.move(c, unsynced)
-		}
+		r.move(c, unsynced)
 	}
 	if isQuiet && now.Sub(r.lastQuiet) >= time.Second/2 {
 		r.quiet, r.lastQuiet = r.quiet+1, now
@@ -144,9 +145,7 @@ func (r *Record) Judge(topic, payload []byte, isRetained bool, now time.Time) Ve
 	if r.isInDoubt && (digest == c.Replaced || digest == c.sentBefore) {
 		return Replaced
 	}
-	// What arrives sooner than an answer could was sent before the change has arrived.
-	hasCrossed := c.stage < unread || c.stage == unread && now.Sub(c.since) < r.roundTrip
-	if !hasCrossed && (!r.isInDoubt || c.connection == r.connection) {
+	if !r.hasCrossed(c, now) && (!r.isInDoubt || c.connection == r.connection) {
 		c.isSuperseded = true
 		r.move(c, delivered)
 		return Accepted
@@ -157,4 +156,15 @@ func (r *Record) Judge(topic, payload []byte, isRetained bool, now time.Time) Ve
 		r.makeLacking(c)
 	}
 	return Conflict
+}
+
+// hasCrossed reports whether a message that arrives now has left the other broker before that had
+// read a change. Until a PINGRESP confirms a change at QoS 0, the time must decide: a reaction to
+// the change takes a round trip, and cannot pass a PINGRESP that the link has held up.
+func (r *Record) hasCrossed(c *Change, now time.Time) bool {
+	if c.stage != unread {
+		return c.stage < unread
+	}
+	isHeldUp := !r.pinged.IsZero() && now.Sub(r.pinged) > r.roundTrip+pongSlack
+	return isHeldUp || now.Sub(c.since) < max(r.roundTrip, r.lastTrip-pongSlack)
 }

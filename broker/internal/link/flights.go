@@ -215,6 +215,9 @@ func (fs *Flights) Ponged() {
 // AwaitsPong reports whether a PINGREQ has no answer yet.
 func (fs *Flights) AwaitsPong() bool { return fs.pings > 0 }
 
+// IsOvertakenByPong reports whether a PINGREQ has been answered before an older message.
+func (fs *Flights) IsOvertakenByPong() bool { return len(fs.all) > 0 && fs.pongs > fs.all[0].pongs }
+
 // HasMissedFirstAnswers reports whether so many PINGREQs are answered that the answers to the first
 // packets of the connection would have come.
 func (fs *Flights) HasMissedFirstAnswers() bool { return fs.pongs >= reconnectAfter }
