@@ -133,7 +133,8 @@ export function Bridges() {
                           dropped.length > 0 &&
                             dropped.map(([c, n]) => `${exact(n)} ${c.replaceAll('_', ' ')}`).join(', '),
                         ],
-                        ['Matched no topic line', b.ignored > 0 && exact(b.ignored)],
+                        ['Conflicts of retained values', !!b.conflicts && exact(b.conflicts)],
+                      ['Matched no topic line', b.ignored > 0 && exact(b.ignored)],
                         ['Retried (rejected or unacknowledged)', !!b.retried && exact(b.retried)],
                         [
                           'Resent after session loss',
