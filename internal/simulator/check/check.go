@@ -47,6 +47,11 @@ const (
 	notServed       history.Rule = "not-served"
 	wrongPresence   history.Rule = "wrong-presence"
 
+	differentValues   history.Rule = "different-values"
+	undoneChange      history.Rule = "undone-change"
+	uncountedConflict history.Rule = "uncounted-conflict"
+	falseConflict     history.Rule = "false-conflict"
+
 	greenWhileBroken history.Rule = "green-while-broken"
 	alarm            history.Rule = "alarm"
 )
@@ -72,6 +77,7 @@ type violation struct {
 	object        *history.Object
 	complaint     *history.Complaint
 	login         *loginCase
+	shared        *sharedTopic
 	knownFault    string        // Judge sets it.
 	since         time.Duration // It is when a wait has begun.
 	waiting       string        // It is that of a history.Probe.
@@ -109,6 +115,7 @@ var checks = []func(*model){
 	(*model).checkSubscribers, (*model).checkGroups, (*model).checkDeliveries,
 	(*model).checkObjects, (*model).checkBridge, (*model).checkRefusals, (*model).checkRetained,
 	(*model).checkConnections, (*model).checkPresence, (*model).checkStatus, (*model).checkAlarms,
+	(*model).checkBridgedValues,
 	(*model).checkDelayedCounts,
 	(*model).checkComplaints,
 	(*model).checkLogins,
@@ -145,7 +152,7 @@ func Judge(h *history.History) Verdict {
 }
 
 // allExceptions has the drops last, so that they spend no counter on what has another cause.
-var allExceptions = slices.Concat(exceptions, drops)
+var allExceptions = slices.Concat(exceptions, valueExceptions, drops)
 
 // excuse returns the name of the exception that applies to a violation, or "".
 func (m *model) excuse(v *violation) string {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/uniomq/unio/internal/simulator/history"
 	"github.com/uniomq/unio/internal/simulator/plan"
-	"github.com/uniomq/unio/topic"
 )
 
 func rules(all ...history.Rule) []history.Rule { return all }
@@ -120,12 +119,6 @@ var exceptions = []predicate{
 	{"replay-in-doubt", rules(duplicate), func(m *model, v *violation) bool {
 		at := v.publication.earliest
 		return v.isReplay() && (v.object.MaxMessages > 0 || m.hadFaultsTogether(at))
-	}},
-	// bridges.md: before MQTT 5.0, a bridge cannot mark the retained messages that it sends again.
-	{"copy-without-mark", rules(duplicate), func(m *model, v *violation) bool {
-		p := v.publication
-		return v.isReplay() && p.site == 1 && p.repeatable && !m.setup.BridgeV5 &&
-			m.sendsOnlyOut(p.parent.topic)
 	}},
 	// bridges.md: a replay is news if it differs from the local retained message.
 	{"replay-of-other-value", rules(duplicate), func(m *model, v *violation) bool {
@@ -334,13 +327,6 @@ func (tl *timeline) jumpsFromBehind(c *history.Client, before time.Duration) boo
 		})
 		return d.Do == plan.SetClock && d.From <= before && !isConnected &&
 			time.Duration(d.Amount) > time.Duration(c.Expiry)*time.Second && isBehindAtStart(d)
-	})
-}
-
-// sendsOnlyOut reports whether no line of the bridge brings in a local topic.
-func (tl *timeline) sendsOnlyOut(name string) bool {
-	return !slices.ContainsFunc(tl.setup.Bridge, func(line plan.BridgeLine) bool {
-		return line.Direction != "out" && topic.Match(line.LocalPrefix+line.Pattern, name)
 	})
 }
 

@@ -36,7 +36,7 @@ type border struct {
 func TestEachExceptionEndsWhereItShould(t *testing.T) {
 	hasBorder := make(map[string]bool)
 	for _, all := range [][]border{
-		repeatBorders, connectBorders, objectBorders, dropBorders, roomBorders(),
+		repeatBorders, connectBorders, objectBorders, dropBorders, roomBorders(), valueBorders,
 	} {
 		for _, b := range all {
 			name, _, _ := strings.Cut(b.name, ",")
@@ -68,12 +68,12 @@ func swap(publisher, subscriber *history.Connection) *history.Message {
 	return first
 }
 
-// replay lets a stream beyond the bridge have a retained message twice, around a broken link.
+// replay lets a stream at the bridge's site have a remote value twice, around a broken link.
 func replay(s stage) *history.Object {
 	s.bridge()
-	s.Plan.Setup.BridgeV5 = true
-	stream := s.create(plan.Object{Kind: plan.Stream, Site: 1})
-	m := publish(s.join(plain), 2, 5)
+	s.Plan.Setup.Bridge[0].Direction = "in"
+	stream := s.create(plan.Object{Kind: plan.Stream})
+	m := publish(s.join(plan.Client{Site: 1}), 2, 5)
 	m.Retain = true
 	stream.Content = []*history.Delivery{copyOf(m, 600), copyOf(m, 600)}
 	s.fault(plan.CutLink, 0, 10, 12)
@@ -134,7 +134,7 @@ var repeatBorders = []border{
 	}},
 	{"replay-of-other-value", func(s stage, which side) {
 		stream := replay(s)
-		own := publish(s.join(plan.Client{Site: 1}), 2, either(which, 6.0, 4))
+		own := publish(s.join(plain), 2, either(which, 6.0, 4))
 		own.Retain = true
 		stream.Content = append(stream.Content, copyOf(own, 600))
 	}},
@@ -261,10 +261,6 @@ var connectBorders = []border{
 }
 
 var objectBorders = []border{
-	{"copy-without-mark", func(s stage, which side) {
-		replay(s)
-		s.Plan.Setup.BridgeV5 = either(which, false, true)
-	}},
 	{"file-not-open-yet", func(s stage, which side) {
 		s.cluster()
 		stream := s.create(plan.Object{Kind: plan.Stream, InFile: true})

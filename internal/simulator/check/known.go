@@ -1,13 +1,29 @@
 package check
 
 import (
+	"slices"
+
 	"github.com/uniomq/unio/internal/simulator/history"
 )
 
 // knownFaults has the faults of the server that are not mended yet, so that a campaign can go on
 // past them. Each predicate is as narrow as a client can tell, and has a plan with its name in
 // testdata/simulation. Who mends a fault removes its predicate, and keeps its plan.
-var knownFaults []predicate
+var knownFaults = []predicate{
+	// TODO: At the remote broker, a change at QoS 0 passes an older one in the queue of the
+	// bridge's session. The site then retains the older one until its next connect.
+	{"remote-value-overtaken", rules(differentValues), func(m *model, v *violation) bool {
+		t := v.shared
+		return m.mayHaveCrossed(t, remote, func(newer *publication) bool {
+			isOvertaken := func(p *publication) bool {
+				older := m.crossingOf(p)
+				return valueOf(p) == t.values[local] && older.qos > 0 &&
+					older.earliest <= newer.earliest && newer.earliest <= m.crossedBy(older)
+			}
+			return newer.qos == 0 && slices.ContainsFunc(t.changes[remote], isOvertaken)
+		})
+	}},
+}
 
 // meets reports whether a condition holds for one of the streams, queues and flows that the
 // violation's message has passed through, and for the publication that this one was to take.
@@ -27,9 +43,9 @@ func (v *violation) meets(holds func(*history.Object, *publication) bool) bool {
 	return false
 }
 
-// isReplay reports whether a stream, a queue or a flow has got a retained message again that had
-// crossed the bridge at QoS 2.
+// isReplay reports whether a stream, a queue or a flow has got a retained message again that the
+// bridge had brought in at QoS 2.
 func (v *violation) isReplay() bool {
 	p := v.publication
-	return v.object != nil && p.route == byBridge && p.retain && p.qos == 2
+	return v.object != nil && p.route == byBridge && p.site == local && p.retain && p.qos == 2
 }

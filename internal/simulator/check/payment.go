@@ -63,6 +63,8 @@ func (m *model) payOnce(v *violation, drop payment, by time.Duration, names ...s
 type doubt struct {
 	drop         payment
 	receiverSite int
+	// isUnwatched says that nobody could read the counter of the receiver's site at that time.
+	isUnwatched bool
 }
 
 // payForCrossing is payOnce for a drop of the bridge. If earlier losses have used up the counters,
@@ -85,7 +87,8 @@ func (m *model) payForCrossing(v *violation, crossed *publication) bool {
 	}
 	isCounted := v.knownFault == "" && !m.Sites[site].WasUnwatched(crossed.parent.earliest, until)
 	if isCounted && m.receiverMayDrop(v) {
-		m.doubts = append(m.doubts, doubt{drop, v.site})
+		isUnwatched := m.Sites[v.site].WasUnwatched(v.publication.earliest, m.droppedBy(v))
+		m.doubts = append(m.doubts, doubt{drop, v.site, isUnwatched})
 	}
 	return true
 }
@@ -95,13 +98,16 @@ func (m *model) takeDoubtfulDrop(drop payment) bool {
 	for i, d := range m.doubts {
 		c := counter{d.receiverSite, queueFull}
 		hasSpare := m.spent[c] < m.Sites[c.site].Counters[queueFull]
-		if d.drop.publication.site == drop.publication.site && hasSpare {
+		if d.drop.publication.site != drop.publication.site || !hasSpare && !d.isUnwatched {
+			continue
+		}
+		if !d.isUnwatched {
 			m.spent[c]++
 			m.chargedInstead[d.drop] = c
-			m.paid[drop], m.paid[d.drop] = true, false
-			m.doubts = slices.Delete(m.doubts, i, i+1)
-			return true
 		}
+		m.paid[drop], m.paid[d.drop] = true, false
+		m.doubts = slices.Delete(m.doubts, i, i+1)
+		return true
 	}
 	return false
 }

@@ -19,6 +19,8 @@ type fanOut struct {
 	byID         map[string][]*publication
 	byTopic      map[place][]*publication
 	places       []place // They are the keys of byTopic, in a fixed order.
+	// hasWriter has the places at which a client has published a retained message.
+	hasWriter map[place]bool
 }
 
 // place is a topic at a site, with the prefix of its space.
@@ -30,7 +32,14 @@ type place struct {
 func newFanOut(tl *timeline) *fanOut {
 	f := &fanOut{
 		timeline: tl, byID: make(map[string][]*publication),
-		byTopic: make(map[place][]*publication),
+		byTopic: make(map[place][]*publication), hasWriter: make(map[place]bool),
+	}
+	for _, c := range tl.Clients {
+		for _, message := range c.Messages {
+			if message.Retain {
+				f.hasWriter[place{c.Site, c.Space.Prefix() + message.Topic}] = true
+			}
+		}
 	}
 	for _, c := range tl.Clients {
 		for _, message := range c.Messages {
@@ -60,6 +69,7 @@ type publication struct {
 	retain bool
 	route  route
 	flow   *history.Object // It is the flow whose result this is, or nil.
+	line   plan.BridgeLine // It is the line by which the bridge has brought the message.
 	parent *publication    // It is nil unless a feature has published the parent again.
 
 	// The site has routed the message no sooner than earliest. If it is certain, the site must have
@@ -296,27 +306,31 @@ func (f *fanOut) cross(p *publication, line plan.BridgeLine) {
 		}
 		return
 	}
-	prefixes := [...]string{line.LocalPrefix, line.RemotePrefix}
+	prefixes := line.Prefixes()
 	rest, hasPrefix := strings.CutPrefix(p.topic, prefixes[p.site])
-	isAgainst := line.Direction == [...]string{"in", "out"}[p.site]
-	if isAgainst || !hasPrefix || !topic.Match(line.Pattern, rest) {
+	if !line.Leaves(p.site) || !hasPrefix || !topic.Match(line.Pattern, rest) {
 		return
 	}
-	// A message does not go back, unless the bridge gets it as a retained one when it connects.
+	// A message does not go back, unless the bridge gets it as a retained one when it subscribes.
 	returns := p.route == byBridge
-	if returns && (!p.retain || p.parent.route == byBridge) {
+	if returns && (!p.retain || p.site == local) {
 		return
 	}
 	crossed := f.derive(p, byBridge, 1-p.site, prefixes[1-p.site]+rest)
-	crossed.qos, crossed.retain = min(p.qos, line.QoS), p.retain
+	crossed.qos, crossed.retain, crossed.line = min(p.qos, line.QoS), p.retain, line
 	if !f.bridgeIsCalm(p.earliest, crossed.latest) {
 		crossed.latest = never
 		crossed.certain = crossed.certain && crossed.qos > 0
-		crossed.repeatable = crossed.repeatable || crossed.qos < 2
+		crossed.repeatable = crossed.repeatable || crossed.qos == 1 ||
+			crossed.qos == 0 && crossed.site == local
 	}
 	mayReconnect := !f.bridgeIsCalm(p.earliest, never)
 	crossed.certain = crossed.certain && !returns
-	crossed.repeatable = crossed.repeatable || p.retain && mayReconnect
+	if p.retain && crossed.site == local {
+		crossed.repeatable = crossed.repeatable || mayReconnect
+	} else if p.retain {
+		crossed.repeatable = crossed.repeatable || f.mayBeSentAgain(crossed)
+	}
 	if !returns || mayReconnect {
 		f.add(crossed)
 	}

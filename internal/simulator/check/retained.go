@@ -64,18 +64,22 @@ func (m *model) wasQueuedBefore(d *history.Delivery, sub *subscription) bool {
 // before a time. It may be nil.
 func (m *model) newestWrite(at place, before time.Duration) (newest *publication) {
 	for _, p := range m.byTopic[at] {
-		if !p.retain || !p.certain || p.latest >= before || m.mayBeDroppedOnTheWay(p) {
+		if !p.retain || !p.certain || p.latest >= before || m.mayBeDroppedOnTheWay(p) ||
+			m.mayMeetConflict(p) {
 			continue
 		}
-		// A message at QoS 0 is not synced at once.
-		isStored := p.message.Acknowledged() || p.message.IsWill
-		isDurable := isStored && p.qos > 0 ||
-			m.calm(p.site, p.earliest, p.latest+2*while)
-		if isDurable && (newest == nil || newest.earliest < p.earliest) {
+		if m.isDurable(p) && (newest == nil || newest.earliest < p.earliest) {
 			newest = p
 		}
 	}
 	return newest
+}
+
+// isDurable reports whether a retained message, if its site has routed it, must outlast all
+// faults. One at QoS 0 is not synced at once.
+func (tl *timeline) isDurable(p *publication) bool {
+	isStored := p.message.Acknowledged() || p.message.IsWill
+	return isStored && p.qos > 0 || tl.calm(p.site, p.earliest, p.latest+2*while)
 }
 
 // readBy returns when the node with the publisher's session must have read a message for the last

@@ -57,7 +57,11 @@ func (m *model) tell(v *violation) *story {
 	if v.since > 0 {
 		from = v.since
 	}
-	for _, p := range []*publication{v.publication, v.other} {
+	messages := []*publication{v.publication, v.other}
+	if v.shared != nil {
+		messages = slices.Concat(v.shared.changes[:]...)
+	}
+	for _, p := range messages {
 		if p != nil {
 			m.tellMessage(s, p)
 			from = min(from, p.message.Sent)

@@ -25,6 +25,9 @@ const Recovery = 20 * time.Second
 // PresenceFilter is the filter of the states of all clients.
 const PresenceFilter = "$SYS/broker/connection/client/+/state"
 
+// AuditorPrefix begins the id of a client that reads the retained messages of a node in the end.
+const AuditorPrefix = "auditor"
+
 // Clock returns a time as text of a fixed width.
 func Clock(t time.Duration) string {
 	switch {

@@ -60,6 +60,7 @@ func Generate(seed uint64, o Options) *Plan {
 	g.drawBridgeChanges()
 	g.drawLogins()
 	g.drawAsks()
+	g.drawBridgedValues()
 	g.sortSteps()
 	return g.Plan
 }
@@ -230,18 +231,22 @@ func (g *generator) drawBridge() {
 	if len(s.Sites) < 2 {
 		return
 	}
-	s.BridgeV5 = g.oneIn(2)
+	s.BridgeDefaults = g.IntN(100) < 55
+	s.BridgeV5 = s.BridgeDefaults || g.oneIn(2)
 	for _, family := range []string{"a", "b", "c", "r", "out"} {
-		if family != "a" && g.oneIn(2) {
-			continue
+		isLeftOut := family != "a" && g.oneIn(2)
+		line := BridgeLine{Pattern: family + "/#", Direction: oneOf(g, "out", "in", "both"), QoS: 1}
+		if family == "r" { // Retained values need most care, above all if they go both ways.
+			isLeftOut, line.Direction = g.oneIn(4), oneOf(g, "out", "in", "both", "both")
 		}
-		s.Bridge = append(s.Bridge, BridgeLine{
-			Pattern: family + "/#", Direction: oneOf(g, "out", "in", "both"),
-			QoS: oneOf[byte](g, 0, 1, 1, 1, 2, 2),
-		})
+		if !s.BridgeDefaults {
+			line.QoS = oneOf[byte](g, 0, 0, 1, 2, 2, 2)
+		}
 		if slices.Contains(g.spaces, Mounted) && g.oneIn(2) {
-			line := &s.Bridge[len(s.Bridge)-1]
 			*oneOf(g, &line.LocalPrefix, &line.RemotePrefix) = Mounted.Prefix()
+		}
+		if !isLeftOut {
+			s.Bridge = append(s.Bridge, line)
 		}
 	}
 	for _, o := range g.Objects {

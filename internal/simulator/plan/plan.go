@@ -65,6 +65,9 @@ type Setup struct {
 	// Bridge has the topic lines of a bridge from site 0 to site 1.
 	Bridge   []BridgeLine `json:"bridge,omitempty"`
 	BridgeV5 bool         `json:"bridge_v5,omitempty"`
+	// BridgeDefaults leaves the version out of the configuration, and each QoS that no prefix
+	// follows. It needs BridgeV5, and QoS 1 on each line.
+	BridgeDefaults bool `json:"bridge_defaults,omitempty"`
 }
 
 // Nodes returns the number of nodes with which the sites begin.
@@ -94,6 +97,12 @@ type BridgeLine struct {
 	LocalPrefix  string `json:"local_prefix,omitempty"`
 	RemotePrefix string `json:"remote_prefix,omitempty"`
 }
+
+// Prefixes returns the prefix at each site.
+func (l BridgeLine) Prefixes() [2]string { return [...]string{l.LocalPrefix, l.RemotePrefix} }
+
+// Leaves reports whether the line takes messages from a site to the other one.
+func (l BridgeLine) Leaves(site int) bool { return l.Direction != [...]string{"in", "out"}[site] }
 
 // Space is the part of the topic tree that a client sees.
 type Space string
@@ -272,6 +281,7 @@ func (p *Plan) Traits() []string {
 	add("alone", s.Nodes() == 1)
 	add("cluster", s.IsCluster(0))
 	add("bridge", len(s.Bridge) > 0)
+	add("bridge-defaults", s.BridgeDefaults)
 	add("partitioned", s.Partitioned)
 	add("tls", s.Secret)
 	add("preemption", s.Preemption > 0)

@@ -38,7 +38,7 @@ func TestEveryPlanIsValidHoweverShort(t *testing.T) {
 // allTraits returns each name that Plan.Traits may return.
 func allTraits() []string {
 	all := []string{
-		"alone", "cluster", "bridge", "tls", "partitioned", "preemption",
+		"alone", "cluster", "bridge", "bridge-defaults", "tls", "partitioned", "preemption",
 		"small-sizes", "older-level", "logins", "direct-messages",
 		"defaults", "low-floor", "little-memory",
 		"tiny-limits", "delayed", "presence", "shadows", "tenants",

@@ -75,6 +75,9 @@ func (s *Setup) validate() error {
 		return fmt.Errorf("level: expected one from %d to %d", clusterlevel.Oldest, wire.Newest())
 	case len(s.Bridge) > 0 && len(s.Sites) < 2:
 		return errors.New("bridge: expected two sites")
+	case s.BridgeDefaults && (!s.BridgeV5 ||
+		slices.ContainsFunc(s.Bridge, func(l BridgeLine) bool { return l.QoS != 1 })):
+		return errors.New("bridge_defaults: expected bridge_v5, and QoS 1 on each line")
 	}
 	for _, l := range s.Bridge {
 		hasDirection := slices.Contains([]string{"out", "in", "both"}, l.Direction)

@@ -23,7 +23,7 @@ func (w *world) audit() {
 		}
 		for _, space := range plan.Spaces {
 			if space == plan.Host || space.IsTenant() && w.plan.Setup.Tenants {
-				w.addVisitor(fmt.Sprint("auditor", n.index, space), n, space, "#", 0)
+				w.addVisitor(fmt.Sprint(history.AuditorPrefix, n.index, space), n, space, "#", 0)
 			}
 		}
 		if w.plan.Setup.Presence {

@@ -122,16 +122,22 @@ func (w *world) addBridgeLines(l *lines, setup *plan.Setup) {
 	l.add("remote_clientid link")
 	l.add("restart_timeout 1 4")
 	w.addChangingBridgeLines(l)
-	if setup.BridgeV5 {
+	switch {
+	case setup.BridgeDefaults:
+	case setup.BridgeV5:
 		l.add("bridge_protocol_version mqttv50")
-	} else {
+	default:
 		l.add("bridge_protocol_version mqttv311")
 	}
 	for _, line := range setup.Bridge {
-		prefixes := ""
-		if line.LocalPrefix+line.RemotePrefix != "" {
-			prefixes = fmt.Sprintf(" %q %q", line.LocalPrefix, line.RemotePrefix)
+		switch {
+		case line.LocalPrefix+line.RemotePrefix != "":
+			l.add("topic %s %s %d %q %q",
+				line.Pattern, line.Direction, line.QoS, line.LocalPrefix, line.RemotePrefix)
+		case setup.BridgeDefaults:
+			l.add("topic %s %s", line.Pattern, line.Direction)
+		default:
+			l.add("topic %s %s %d", line.Pattern, line.Direction, line.QoS)
 		}
-		l.add("topic %s %s %d%s", line.Pattern, line.Direction, line.QoS, prefixes)
 	}
 }
