@@ -23,6 +23,23 @@ var knownFaults = []predicate{
 			return newer.qos == 0 && slices.ContainsFunc(t.changes[remote], isOvertaken)
 		})
 	}},
+	// TODO: If two clients change a topic at the same time, their broker may retain the messages in
+	// one order, and give them to the bridge in the other.
+	{"simultaneous-changes", rules(differentValues), func(m *model, v *violation) bool {
+		t := v.shared
+		for site, changes := range t.changes {
+			for _, kept := range m.sourcesOf(changes, t.values[site]) {
+				isRival := func(p *publication) bool {
+					return p.publisher() != kept.publisher() &&
+						kept.earliest <= m.readBy(p) && p.earliest <= m.readBy(kept)
+				}
+				if slices.ContainsFunc(m.sourcesOf(changes, t.values[1-site]), isRival) {
+					return true
+				}
+			}
+		}
+		return false
+	}},
 }
 
 // meets reports whether a condition holds for one of the streams, queues and flows that the
