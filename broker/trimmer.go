@@ -156,7 +156,7 @@ func (t *trimmer) check(sub *subscriber, mostKept int64, committed *sync.WaitGro
 	left := t.trim(&c, w, committed)
 	isStuck := room.Overflows(left, c.weight)
 	switch {
-	case isStuck && o.DropNewest:
+	case isStuck && o.DropNewest, t.fillsDiskByDisplacing(room, left):
 		t.keep(long, room.Medium.Weight(left))
 		long.backstop.Store(&store.Limit{Messages: left.Messages})
 	case isStuck: // The next round tries again, and the backstop must not follow the queue.
@@ -173,6 +173,17 @@ func (t *trimmer) check(sub *subscriber, mostKept int64, committed *sync.WaitGro
 		long.backstop.Store(new(room.Backstop(left)))
 	}
 	return left
+}
+
+// fillsDiskByDisplacing reports whether a queue at its floor is so large, and the disk so full, that
+// the messages that it displaces would take the last room before a compaction gives it back.
+func (t *trimmer) fillsDiskByDisplacing(room queueroom.Room, w store.Waiting) bool {
+	if w.Messages != room.Floor.Messages || room.Medium != queueroom.Disk {
+		return false
+	}
+	disk := t.storeRoom(t.options.Load())
+	margin := disk.Claimed
+	return disk.Free < margin && room.Medium.Weight(w) > margin
 }
 
 // keep sets the weight that a queue keeps even without room.

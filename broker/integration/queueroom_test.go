@@ -292,6 +292,24 @@ func TestAQueueAtItsFloorDoesNotFillTheDiskWithLargerMessages(t *testing.T) {
 	}
 }
 
+func TestALargeFloorOnANearlyFullDiskDisplacesNothing(t *testing.T) {
+	t.Parallel()
+	volume := openVolume(t, t.TempDir(), 1)
+	volume.margin.Store(1000)
+	s := startSite(t, broker.Options{Store: volume})
+	s.leave("q")
+	s.publish(floor)
+	s.publishUntilTrimmed("q", 1, floor)
+	s.publishUntilTrimmed("q", floor, floor)
+	next, last := s.comeBack("q"), 0
+	for range floor {
+		last = next()
+	}
+	if last == s.sent-1 {
+		t.Error("the queue has taken the newest message")
+	}
+}
+
 func TestQueuesInMemoryLeaveRoomForOthersAndGiveItBack(t *testing.T) {
 	t.Parallel()
 	const weight, length = 256 + len("t000000"), 4 * floor

@@ -71,7 +71,8 @@ func TestAnOutageBehindAProxyLeaves50(t *testing.T) {
 			a, b := begin(t), begin(t)
 			x := withoutVersion(b)
 			x.Addresses[0] = gate(b, nil, func(n int, _ bool) bool { return up(n) })
-			if a.configure(x); b.versionOfX() != mqtt.V5 {
+			a.configure(x)
+			if b.versionOfX() != mqtt.V5 {
 				t.Errorf("the version is %v", b.versionOfX())
 			}
 		})

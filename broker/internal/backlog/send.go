@@ -1,7 +1,6 @@
 package backlog
 
 import (
-
 	"github.com/uniomq/unio/broker/internal/retained"
 	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"

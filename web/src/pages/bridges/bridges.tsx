@@ -134,7 +134,7 @@ export function Bridges() {
                             dropped.map(([c, n]) => `${exact(n)} ${c.replaceAll('_', ' ')}`).join(', '),
                         ],
                         ['Conflicts of retained values', !!b.conflicts && exact(b.conflicts)],
-                      ['Matched no topic line', b.ignored > 0 && exact(b.ignored)],
+                        ['Matched no topic line', b.ignored > 0 && exact(b.ignored)],
                         ['Retried (rejected or unacknowledged)', !!b.retried && exact(b.retried)],
                         [
                           'Resent after session loss',
