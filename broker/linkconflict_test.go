@@ -204,3 +204,18 @@ func TestAValueAtQoS0ThatTheOtherBrokerMayNotHaveSyncedIsSentAgain(t *testing.T)
 		l.complete("z/a", "unsynced")
 	})
 }
+
+func TestOtherTrafficDoesNotMakeALaterChangeAConflict(t *testing.T) {
+	eachTwoWayLink(t, func(l *twoWayLink, qos byte, reconnect func()) {
+		injectRetained(l.t, l.b, "z/a", "ours", qos)
+		reconnect()
+		l.complete("z/a", "ours")
+		for began := time.Now(); time.Since(began) < 2500*time.Millisecond; {
+			l.read()
+			l.send(&mqtt.Publish{Topic: []byte("z/other")})
+			l.send(&mqtt.Pingresp{})
+		}
+		l.arrive("later")
+		l.expect("later", 0)
+	})
+}

@@ -100,6 +100,7 @@ func (m *mailbox) noteNewFilters(bt *batch, wasParked bool) {
 			_, isSubscribed := m.b.router.Find(m.sub, s.Filter)
 			isNew = !isSubscribed || wasParked
 		}
+		m.transfer.HasGap = m.transfer.HasGap || !isNew && !wasKnown
 		if isNew || wasKnown && before != known[s.Filter] {
 			m.transfer.Begin(s.Filter)
 			hasNew = true
@@ -138,9 +139,8 @@ type recordFiller struct {
 // fillRecord runs a recordFiller. The caller holds the session. It may wait.
 func (c linkConn) fillRecord() (err error) {
 	pe := c.peer
-	f := recordFiller{
-		linkConn: c, box: &pe.link.mailbox, repeatsOneWay: !pe.sessionPresent || !pe.isUnio,
-	}
+	f := recordFiller{linkConn: c, box: &pe.link.mailbox}
+	f.repeatsOneWay = !pe.sessionPresent || !pe.isUnio || f.box.transfer.HasGap
 	if !pe.link.hasReadMarks {
 		f.marks, err = f.box.readMarks()
 		if err != nil {
@@ -158,8 +158,8 @@ func (c linkConn) fillRecord() (err error) {
 		f.addClearing(name)
 	}
 	pe.link.hasReadMarks = true
-	if len(f.box.transfer.Filters) > 0 {
-		f.box.transfer.Filters = nil
+	if len(f.box.transfer.Filters) > 0 || f.box.transfer.HasGap {
+		f.box.transfer.Filters, f.box.transfer.HasGap = nil, false
 		f.box.stageTransfer(f.bt)
 	}
 	return nil

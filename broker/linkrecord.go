@@ -8,6 +8,7 @@ import (
 
 	"github.com/uniomq/unio/broker/internal/link"
 	"github.com/uniomq/unio/broker/internal/systopic"
+	"github.com/uniomq/unio/internal/lib/firstreceived"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -245,12 +246,20 @@ func (c linkConn) judgeIncoming(p *mqtt.Publish) bool {
 	if box.o.TwoWay == nil {
 		return true
 	}
-	if p.Retain && !box.record.IsEmpty() {
-		c.Lock()
-		c.noteAnswered()
-		c.Unlock()
+	hasWaited := func(u mqtt.UserProperty) bool { return string(u.Name) == firstreceived.Property }
+	if !pe.isUnio {
+		box.record.NoteArrival()
+	} else if p.Properties.Has(mqtt.PropUser) && slices.ContainsFunc(p.Properties.User, hasWaited) {
+		box.record.NoteWaited()
 	}
-	verdict := box.record.Judge(p.Topic, p.Payload, p.Retain, time.Now())
+	if !p.Retain || box.record.IsEmpty() {
+		return true
+	}
+	c.Lock()
+	c.noteAnswered()
+	c.Unlock()
+	verdict := box.record.Judge(p.Topic, p.Payload, time.Now())
+	// TODO: Give the clients here the winning value once more, or they have seen the loser last.
 	if verdict == link.Conflict {
 		p.Retain = false
 		pe.recordChanged()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -87,6 +88,26 @@ func TestAUnioGetsAllValuesAgainOnlyIfItHasLostTheSession(t *testing.T) {
 			}
 			r.expectNoMore()
 		}
+	})
+}
+
+func TestAUnioGetsAllValuesOnceAfterAReleaseWithoutARecord(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, link := withRetained(t, 1)
+		r := acceptInBubble(t, link, ofUnio(oneAtATime(false)))
+		r.takeOld(0)
+		r.expectNoMore()
+		link.Close(false)
+		tx := &store.Tx{Done: func(error) {}}
+		tx.Delete(format.BridgeTransferTable, "local")
+		b.Store().Commit(tx)
+		synctest.Wait()
+
+		link = openLink(t, b, broker.MailboxOptions{Filters: toGet(1, "z/#")})
+		r = acceptInBubble(t, link, ofUnio(oneAtATime(true)))
+		r.takeOld(0)
+		r.expectNoMore()
+		acceptInBubble(t, link, ofUnio(oneAtATime(true))).expectNoMore()
 	})
 }
 

@@ -10,7 +10,9 @@ const (
 	syncTime = 2 * time.Second
 	// pongSlack is how much longer than the shortest round trip a PINGRESP may take on a free link.
 	pongSlack = 100 * time.Millisecond
-	// The doubt ends after quietPongs answers to PINGREQ without a message between them, and after
+	// A backlog brings at least one message for each round trip and ackTime.
+	ackTime = 200 * time.Millisecond
+	// The doubt ends after quietPongs answers to PINGREQ without a backlog between them, and after
 	// maxDoubt at the latest.
 	quietPongs, maxDoubt = 3, time.Minute
 )
@@ -24,7 +26,8 @@ type exchange struct {
 	connection int
 	began      time.Time
 	isInDoubt  bool
-	quiet      int       // So many answers to PINGREQ have come since the last message.
+	quiet      int       // So many answers to PINGREQ have come since the last sign of a backlog.
+	arrived    int       // So many messages have come since the last of them.
 	lastQuiet  time.Time // Answers that come in quick succession count as one.
 
 	pinged    time.Time     // This is when the PINGREQ has left whose answer comes next, or zero.
@@ -42,7 +45,7 @@ func (r *Record) Connected(hasTwoWay bool, roundTrip time.Duration, now time.Tim
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.exchange = exchange{
-		connection: r.connection + 1, began: now, isInDoubt: hasTwoWay, roundTrip: roundTrip,
+		connection: r.connection + 1, began: now, lastQuiet: now, isInDoubt: hasTwoWay, roundTrip: roundTrip,
 	}
 	r.lastCopy = 0
 }
@@ -100,8 +103,12 @@ func (r *Record) Ponged(newest uint64, isQuiet bool, now time.Time) {
 		c.since = now
 		r.move(c, unsynced)
 	}
-	if isQuiet && now.Sub(r.lastQuiet) >= time.Second/2 {
-		r.quiet, r.lastQuiet = r.quiet+1, now
+	if passed := now.Sub(r.lastQuiet); passed >= time.Second/2 {
+		r.quiet++
+		if !isQuiet || time.Duration(r.arrived)*(r.roundTrip+ackTime) >= passed {
+			r.quiet = 0
+		}
+		r.lastQuiet, r.arrived = now, 0
 	}
 	if r.isInDoubt && (r.quiet >= quietPongs || now.Sub(r.began) >= maxDoubt) {
 		r.endDoubt()
@@ -132,13 +139,26 @@ const (
 	Conflict
 )
 
-// Judge is called for each message of the other broker, with the topic that it has here.
-func (r *Record) Judge(topic, payload []byte, isRetained bool, now time.Time) Verdict {
+// NoteWaited notes a message that the other broker says has waited, so it has a backlog.
+func (r *Record) NoteWaited() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.quiet = 0
+}
+
+// NoteArrival notes a message of a broker that does not say that, so their rate must tell.
+func (r *Record) NoteArrival() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.arrived++
+}
+
+// Judge is called for each retained message of the other broker, with the topic that it has here.
+func (r *Record) Judge(topic, payload []byte, now time.Time) Verdict {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	c := r.changes[string(topic)]
-	if !isRetained || c == nil || !c.IsTwoWay || c.isSuperseded || c.has(payload) {
+	if c == nil || !c.IsTwoWay || c.isSuperseded || c.has(payload) {
 		return Accepted
 	}
 	digest := Digest(payload)

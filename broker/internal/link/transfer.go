@@ -24,6 +24,9 @@ type Transfer struct {
 	Filters map[string]string `json:"filters,omitempty"`
 	// Known has, for each filter, the one that stands for its topics at the other broker.
 	Known map[string]string `json:"known,omitempty"`
+	// HasGap says that changes may be missing in the record, because a release without one has run
+	// the bridge since its last connect.
+	HasGap bool `json:"gap,omitempty"`
 	// Dropped has, by topic, the CRC-32 of a payload that an operator has dropped. A copy of it
 	// could block the bridge again.
 	Dropped map[string]uint32 `json:"dropped,omitempty"`
