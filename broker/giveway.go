@@ -23,9 +23,10 @@ const (
 	tightMargins, watchedMargins = 2, 16
 	// A quota has room while this part of the weight of its longest queue is free.
 	tightPartOfLongest = 2
-	// While queues grow, they are weighed after each weighingPause, and pausePerSession more for each
-	// session. With enough room, the next look at it follows after idlePause.
-	weighingPause, pausePerSession, idlePause = 50 * time.Millisecond, 20 * time.Microsecond, time.Second
+	// While queues grow, they are weighed after each weighingPause, and pausePerSession more for
+	// each session. With enough room, the next look at it follows after idlePause.
+	weighingPause, pausePerSession = 50 * time.Millisecond, 20 * time.Microsecond
+	idlePause                      = time.Second
 )
 
 // pressures is what the trimmer remembers between two weighings.
@@ -109,7 +110,9 @@ func byWeight(a, b weighedQueue) int {
 
 // weigh weighs the stored queues of the watched tenants, and with weighsAll the others too. It
 // returns their sum, and those that are above their floors.
-func (t *trimmer) weigh(medium queueroom.Medium, weighsAll bool) (total int64, long []weighedQueue) {
+func (t *trimmer) weigh(
+	medium queueroom.Medium, weighsAll bool,
+) (total int64, long []weighedQueue) {
 	o := t.options.Load()
 	for _, sub := range t.sessions.Part(nil, 0, 1) {
 		if sub.Ref() == 0 || !weighsAll && t.pressures.ofTenants[sub.Tenant()] == nil {

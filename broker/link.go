@@ -37,7 +37,8 @@ type Link struct {
 	careful atomic.Bool   // messages leave one at a time
 	suspect atomic.Uint64 // ordinal of the oldest message without an answer
 	ends    atomic.Int64  // how many connections in a row have ended at it
-	// hasReadMarks says that the record has what an earlier run has left. Holding the session guards it.
+	// hasReadMarks says that the record has what an earlier run has left. Holding the session
+	// guards it.
 	hasReadMarks bool
 }
 

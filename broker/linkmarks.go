@@ -84,8 +84,8 @@ func (m *mailbox) readMarks() (map[string]link.Mark, error) {
 	return marks, err
 }
 
-// noteNewFilters reads m.transfer, and adds the filters that await their first connect. It is called
-// before the session gets its subscriptions. wasParked says that it has missed messages.
+// noteNewFilters reads m.transfer, and adds the filters that await their first connect. It is
+// called before the session gets its subscriptions. wasParked says that it has missed messages.
 func (m *mailbox) noteNewFilters(bt *batch, wasParked bool) {
 	// A store reports its own failure, and a start checks the format.
 	if data, found, _ := m.b.store.Get(format.BridgeTransferTable, m.o.ID); found {
@@ -124,7 +124,8 @@ func (m *mailbox) stageTransfer(bt *batch) {
 	}
 }
 
-// A recordFiller adds to the record what the other broker may lack at the beginning of a connection.
+// A recordFiller adds to the record what the other broker may lack at the beginning of a
+// connection.
 type recordFiller struct {
 	linkConn
 	box *mailbox

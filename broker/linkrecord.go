@@ -197,7 +197,8 @@ func (pe *peer) recordChanged() {
 	}
 }
 
-// noteAnswered tells the record how far the queue has been answered. The caller holds the lock of c.
+// noteAnswered tells the record how far the queue has been answered. The caller holds the lock of
+// c.
 func (c linkConn) noteAnswered() {
 	record, ordinal := c.peer.link.mailbox.record, c.cursor
 	if flights := c.peer.flights.All(); len(flights) > 0 && flights[0].Ordinal > 0 {

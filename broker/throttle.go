@@ -40,7 +40,8 @@ func (c *conn) throttle(frame []byte, bt *batch) (hold bool, err error) {
 		return true, nil
 	}
 	if c.sess.Full(0) {
-		return false, byOption("max_inflight_messages", c.ownReceiveMaximum(bt.o), errTooManyInFlight)
+		return false, byOption("max_inflight_messages", c.ownReceiveMaximum(bt.o),
+			errTooManyInFlight)
 	}
 	return false, nil
 }

@@ -92,7 +92,8 @@ func (t *trimmer) run() {
 		}
 		committed.Wait() // or the next round would count the same messages
 		if len(t.pressures.ofTenants) > watched {
-			grown, paused = t.pressures.grown, nil // A quota may be full before idlePause has ended.
+			// A quota may be full before idlePause has ended.
+			grown, paused = t.pressures.grown, nil
 		}
 		clock.Sleep(t.ctx, trimPause)
 	}
@@ -175,8 +176,8 @@ func (t *trimmer) check(sub *subscriber, mostKept int64, committed *sync.WaitGro
 	return left
 }
 
-// fillsDiskByDisplacing reports whether a queue at its floor is so large, and the disk so full, that
-// the messages that it displaces would take the last room before a compaction gives it back.
+// fillsDiskByDisplacing reports whether a queue at its floor is so large, and the disk so full,
+// that the messages that it displaces would take the last room before a compaction gives it back.
 func (t *trimmer) fillsDiskByDisplacing(room queueroom.Room, w store.Waiting) bool {
 	if w.Messages != room.Floor.Messages || room.Medium != queueroom.Disk {
 		return false

@@ -262,13 +262,15 @@ func TestOnANearlyFullDiskTheLongestQueueGivesUpWhatOthersGain(t *testing.T) {
 	for range probes {
 		asked := volume.asked.Load()
 		s.publish(1)
-		testenv.Until(t, "the queues are weighed", func() bool { return volume.asked.Load() > asked })
+		testenv.Until(t, "the queues are weighed",
+			func() bool { return volume.asked.Load() > asked })
 	}
 	volume.free.Store(1) // Another program fills the disk, which alone takes nothing from a queue.
 	s.publish(gained)
 	testenv.Until(t, "the long queue has given way", func() bool { return s.dropped() >= gained })
 	if s.queued("short") != probes+gained || s.dropped() > probes+gained {
-		t.Errorf("the short queue has %d messages, and %d are dropped", s.queued("short"), s.dropped())
+		t.Errorf("the short queue has %d messages, and %d are dropped", s.queued("short"),
+			s.dropped())
 	}
 }
 

@@ -70,7 +70,8 @@ func TestRefusedMessagesWaitForARetryAndHoldUpNoOthers(t *testing.T) {
 		edge, hub, x := refusingHub(t, qos)
 		edge.configure(x)
 		all := edge.readings(qos, 0, 700)
-		err := edge.broker.Publish(&store.Message{Topic: "s/other", Payload: []byte("ok"), QoS: qos})
+		err := edge.broker.Publish(
+			&store.Message{Topic: "s/other", Payload: []byte("ok"), QoS: qos})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -94,7 +94,8 @@ func (r *Status) numbers() map[string]string {
 		"connections": count(r.Connections), "failures": count(r.Failures),
 		"resent": count(r.Resent), "rejected": count(r.Rejected), "ignored": count(r.Ignored),
 		"retried": count(r.Retried), "conflicts": count(r.Conflicts),
-		"dead_letters": strconv.Itoa(r.DeadLetters), "dropped_dead_letters": count(r.DroppedLetters),
+		"dead_letters":         strconv.Itoa(r.DeadLetters),
+		"dropped_dead_letters": count(r.DroppedLetters),
 	}
 	for cause, n := range r.Dropped {
 		all["dropped/"+strings.ReplaceAll(cause, " ", "_")] = count(n)

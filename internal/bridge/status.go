@@ -70,7 +70,8 @@ type Status struct {
 	Retried int64 `json:"retried,omitempty"`
 	// Rejected are messages that have left the queue because the other broker has refused them.
 	Rejected int64 `json:"rejected"`
-	// Conflicts are retained messages of the other broker for topics that this one had changed, too.
+	// Conflicts are retained messages of the other broker for topics that this one had changed,
+	// too.
 	Conflicts int64 `json:"conflicts,omitempty"`
 	// DroppedLetters are the rejected messages that are lost: newer dead letters have displaced
 	// them, or the bridge keeps none.

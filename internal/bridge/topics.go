@@ -143,7 +143,8 @@ func (t topics) twoWay() func(name string) bool {
 			filters = append(filters, l.Local+l.Pattern)
 		}
 	}
-	if len(filters) == 0 || !slices.ContainsFunc(t, func(l config.BridgeTopic) bool { return l.Out }) {
+	hasOut := slices.ContainsFunc(t, func(l config.BridgeTopic) bool { return l.Out })
+	if len(filters) == 0 || !hasOut {
 		return nil
 	}
 	return func(name string) bool {

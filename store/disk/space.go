@@ -111,8 +111,8 @@ type spaceMonitor struct {
 const patientChecks = 10
 
 // check compares the free space with the reserve. The store is full when less than the reserve
-// is free. It has room again when a quarter more is free, or the reserve for about ten seconds. So a
-// disk near the limit does not change the state all the time, and a short peak does not block it.
+// is free. It has room again when a quarter more is free, or the reserve for about ten seconds. So
+// a disk near the limit does not change the state all the time, and a short peak does not block it.
 func (m *spaceMonitor) check() {
 	v := measure(m.fs, m.dir)
 	if v == (volume{}) {

@@ -45,7 +45,8 @@ func (r *Record) Connected(hasTwoWay bool, roundTrip time.Duration, now time.Tim
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.exchange = exchange{
-		connection: r.connection + 1, began: now, lastQuiet: now, isInDoubt: hasTwoWay, roundTrip: roundTrip,
+		connection: r.connection + 1, began: now, lastQuiet: now, isInDoubt: hasTwoWay,
+		roundTrip: roundTrip,
 	}
 	r.lastCopy = 0
 }
@@ -61,8 +62,8 @@ func (r *Record) Disconnected() {
 	}
 }
 
-// AwaitsPong reports whether the answer to a PINGREQ that leaves now would confirm a change. isUrgent
-// says that the other broker may change its topic, and would be overruled until then.
+// AwaitsPong reports whether the answer to a PINGREQ that leaves now would confirm a change.
+// isUrgent says that the other broker may change its topic, and would be overruled until then.
 func (r *Record) AwaitsPong(now time.Time) (awaits, isUrgent bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -83,8 +84,8 @@ func (r *Record) Pinged(now time.Time) {
 }
 
 // Ponged notes a PINGRESP, which shows that the other broker has read what has left before the
-// PINGREQ. newest is the ordinal of the last message in the stored queue. isQuiet says that the other
-// broker has answered each SUBSCRIBE, and that none of its messages waits for room.
+// PINGREQ. newest is the ordinal of the last message in the stored queue. isQuiet says that the
+// other broker has answered each SUBSCRIBE, and that none of its messages waits for room.
 func (r *Record) Ponged(newest uint64, isQuiet bool, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

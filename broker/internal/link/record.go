@@ -268,7 +268,8 @@ func (r *Record) TakeLacking(n, maxBytes int, sent uint64, isForQueue bool) []st
 			continue
 		}
 		c.Delivery = store.Delivery{
-			Message: markAsCopy(c.Message), QoS: c.QoS, SubscriptionID: c.SubscriptionID, Retain: true,
+			Message: markAsCopy(c.Message), QoS: c.QoS, SubscriptionID: c.SubscriptionID,
+			Retain: true,
 		}
 		copies, maxBytes = append(copies, c.Delivery), maxBytes-len(c.Message.Payload)
 		if isForQueue {

@@ -68,7 +68,8 @@ func playWeekend(t *testing.T, hub *clitest.Node, roundTrip time.Duration) {
 		t.Errorf("the readings are dated from %d to %d, but were published from %d to %d",
 			got.earliest, got.latest, friday.UnixMilli(), monday.UnixMilli())
 	}
-	if got.undated > testenv.Sample(count/2, 0) { // A small backlog begins to leave within a second.
+	// A small backlog begins to leave within a second.
+	if got.undated > testenv.Sample(count/2, 0) {
 		t.Errorf("%d readings do not say when the edge has received them", got.undated)
 	}
 }

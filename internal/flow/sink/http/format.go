@@ -139,7 +139,8 @@ func wrapLoki(m *lang.Message, labels http.Header, result []byte) ([]byte, error
 	for name, v := range labels {
 		s.Stream[name] = v[0]
 	}
-	// This is the time of arrival, because Loki rejects an entry that is much older than the newest.
+	// This is the time of arrival, because Loki rejects an entry that is much older than the
+	// newest.
 	at := instant(m.Timestamp, m.ID)
 	s.Values = [][2]string{{strconv.FormatInt(at.UnixNano(), 10), string(result)}}
 	return json.Marshal(s)
