@@ -23,7 +23,7 @@ func refusingHub(t *testing.T, program string) (hub *node, section []string, gra
 	hub = begin(t, program, "acl_file "+rules)
 	section = []string{
 		"connection x", "address " + hub.Address(), "remote_clientid x",
-		"restart_timeout", "topic sensors/# out 1",
+		"restart_timeout 1", "topic sensors/# out 1",
 	}
 	return hub, section, func() {
 		servertest.Write(t, rules, "topic #\n")
