@@ -79,6 +79,8 @@ func TestRefusedMessagesOutlastAKillAndARetirement(t *testing.T) {
 			edge.awaitOutput(`"messages":1000`, "retired", "list", "--json")
 			edge.Lines = withBridge
 			edge.crash()
+			// A kill may have put the newest letters back into the queue, to be refused again.
+			edge.awaitOutput(`"dead_letters":1000,`, "bridge", "list", "--json")
 
 			grant()
 			center := hub.join("sensors/#", 1)
