@@ -19,14 +19,17 @@ import (
 func refusingHub(t *testing.T, program string) (hub *node, section []string, grant func()) {
 	t.Helper()
 	rules := filepath.Join(t.TempDir(), "acl")
-	servertest.Write(t, rules, "topic read #\ntopic site7/#\n")
+	// TODO: Deny the state too. With MQTT 5.0, Mosquitto 2.0 closes the connection if it denies a
+	// message at QoS 0, and a bridge with a backlog sends its state so: see broker.Peer.Announce.
+	const state = "topic $SYS/broker/connection/x/state\n"
+	servertest.Write(t, rules, "topic read #\ntopic site7/#\n"+state)
 	hub = begin(t, program, "acl_file "+rules)
 	section = []string{
 		"connection x", "address " + hub.Address(), "remote_clientid x",
 		"restart_timeout 1", "topic sensors/# out 1",
 	}
 	return hub, section, func() {
-		servertest.Write(t, rules, "topic #\n")
+		servertest.Write(t, rules, "topic #\n"+state)
 		hub.restart()
 	}
 }
