@@ -57,6 +57,32 @@ func (n *negotiation) recognizeBridge() {
 // message again that this broker has had for two seconds, so it must be synced by then.
 func (c *conn) isRemoteLink() bool { return c.joinsBrokers && c.ns.role.hello() == nil }
 
+// noteRefusal is called for each message at QoS 1 or 2 that is refused to another Unio's Link.
+func (c *conn) noteRefusal(bt *batch, p *mqtt.Publish, code mqtt.ReasonCode) {
+	if link.IsFinalRefusal(code.In(mqtt.PUBACK), bt.reasonString) {
+		return
+	}
+	c.Lock()
+	defer c.Unlock()
+	c.withWaits().lastRefused = p.PacketID
+}
+
+// followsRefused reports whether a Link's message would overtake one that the Link will send again.
+// Its packet ids ascend, and it begins again with the oldest message. See ADR 81.
+func (c *conn) followsRefused(p *mqtt.Publish) bool {
+	c.Lock()
+	defer c.Unlock()
+	w := c.waits
+	if w == nil || w.lastRefused == 0 {
+		return false
+	}
+	isNewer := int16(p.PacketID-w.lastRefused) > 0
+	if !isNewer {
+		w.lastRefused = 0
+	}
+	return isNewer
+}
+
 // remoteClockOf returns the clock that a CONNACK shows. asked is when CONNECT was sent.
 func remoteClockOf(ack *mqtt.Connack, asked time.Time) link.RemoteClock {
 	value, _ := findBridgeProperty(&ack.Properties)

@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"testing"
@@ -261,4 +262,65 @@ func TestAServerDatesWhatHasWaitedOnlyForABridge(t *testing.T) {
 			t.Errorf("the device gets %v", got)
 		}
 	})
+}
+
+func TestNoMessageOfALinkOvertakesARefusedOne(t *testing.T) {
+	for _, qos := range []byte{1, 2} {
+		synctest.Test(t, func(t *testing.T) {
+			const count = 300
+			refusals := map[string]int{"0": 1, "120": 3, "121": 1}
+			refuse := interceptor(func(_ *broker.Client, p *mqtt.Publish) error {
+				if refusals[string(p.Payload)] == 0 {
+					return nil
+				}
+				refusals[string(p.Payload)]--
+				return mqtt.QuotaExceeded
+			})
+			edge, _ := serve(t, broker.Options{})
+			_, hub := serve(t, broker.Options{Interceptors: []broker.Interceptor{refuse}})
+			link := openLink(t, edge, broker.MailboxOptions{Filters: toGet(2, "out")})
+			var want []string
+			for i := range count {
+				inject(t, edge, &store.Message{Topic: "out", QoS: qos, Payload: fmt.Append(nil, i)})
+				want = append(want, fmt.Sprint("out ", i))
+			}
+			center := join(t, hub)
+			l := &linked{t: t, link: link, to: hub, peer: asBridge}
+			l.connect()
+			center.expect(want...)
+			l.disconnect()
+		})
+	}
+}
+
+func TestAValueThatANewerOneMayHavePassedIsNotRetainedByAnEdge(t *testing.T) {
+	for name, c := range map[string]struct {
+		newer      store.Message
+		after      time.Duration
+		isRetained bool
+	}{
+		"a later one at QoS 0":           {store.Message{ClientID: "a"}, time.Second, false},
+		"the next one of its client":     {store.Message{ClientID: "a", QoS: 1}, 0, true},
+		"another client's, at that time": {store.Message{ClientID: "b", QoS: 1}, 0, false},
+		"another client's, later":        {store.Message{ClientID: "b", QoS: 1}, time.Second, true},
+		"one that the edge has sent":     {store.Message{ClientID: "edge"}, 0, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b, l := serve(t, broker.Options{})
+			edge, _ := connect(t, l, ofBridge())
+			edge.subscribeAsBridge()
+			edge.send(&mqtt.Disconnect{})
+			synctest.Wait()
+			inject(t, b, &store.Message{
+				Topic: "out", Payload: []byte("old"), ClientID: "a", QoS: 1, Retain: true,
+			})
+			<-time.After(c.after)
+			c.newer.Topic, c.newer.Payload, c.newer.Retain = "out", []byte("new"), true
+			inject(t, b, &c.newer)
+			edge, _ = connect(t, l, ofBridge())
+			if got := edge.message(); string(got.Payload) != "old" || got.Retain != c.isRetained {
+				t.Errorf("before %s comes %v", name, got)
+			}
+		})
+	}
 }

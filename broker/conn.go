@@ -109,6 +109,8 @@ type waits struct {
 	awaitedSince time.Time
 	// refusalLasts is about the first message that a limit has refused: see refuseForNow.
 	refusalLasts func() bool
+	// lastRefused is the packet id of the newest message that a Link must send again, or 0.
+	lastRefused uint16
 }
 
 // withWaits returns c.waits, and makes it first if necessary. The caller holds the lock.

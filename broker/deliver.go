@@ -88,6 +88,9 @@ func sendLocked(c *conn, bt *batch, d *store.Delivery) DropCause {
 			return fate
 		}
 	}
+	if d.Retain && c.client.Bridge && bt.isReplaced(c.b) {
+		d.Retain = false
+	}
 	full := c.Load() >= bt.maxBuffered()
 	// Only a Link sets these: early until its handshake has ended, and held while the message must
 	// wait for its turn.
@@ -238,6 +241,9 @@ func (c *conn) addressPublish(p *mqtt.Publish, d *store.Delivery) bool {
 	}
 	if c.client.Tenant != nil && len(p.Forwarded) > 0 && c.b.options.Load().TenantResponseTopics {
 		unmountResponse(c.ns.MountPoint, p)
+	}
+	if p.Retain && c.client.Bridge && d.Message != nil && c.isOvertaken(d) {
+		p.Retain = false
 	}
 	// A Link adapts the packet for the other broker, and may find that it cannot be sent.
 	if !c.ns.role.prepare(p, d) {

@@ -37,6 +37,8 @@ type Link struct {
 	careful atomic.Bool   // messages leave one at a time
 	suspect atomic.Uint64 // ordinal of the oldest message without an answer
 	ends    atomic.Int64  // how many connections in a row have ended at it
+	// skipsAnnounce says that the other broker has refused Announce, and then closed the connection.
+	skipsAnnounce atomic.Bool
 	// hasReadMarks says that the record has what an earlier run has left. Holding the session
 	// guards it.
 	hasReadMarks bool
@@ -167,8 +169,8 @@ type Peer struct {
 	// client with this user name. Otherwise the Link may do everything.
 	Username string
 	// Announce, if it is set, is sent directly after CONNACK, and does not wait in the mailbox. If
-	// messages of an earlier connection may be in flight, it is sent at QoS 0, because the other
-	// broker may have no room for one more.
+	// messages at QoS 2 of an earlier connection may fill the other broker's window, it is sent at
+	// QoS 0. It is left out if the last connection has ended at its refusal.
 	Announce *mqtt.Publish
 	// Subscribe and Unsubscribe are sent after that. Messages do not wait for the answers.
 	Subscribe   []mqtt.Subscription
@@ -265,6 +267,8 @@ type peer struct {
 	// SUBSCRIBEs and UNSUBSCRIBEs without an answer, by packet id, with their part of granted
 	requests map[uint16][]mqtt.ReasonCode
 	answers  link.Answers
+	// hasJustRefusedAnnounce says that this was the last packet of the other broker.
+	hasJustRefusedAnnounce bool
 
 	subscribed    atomic.Bool // all SUBSCRIBEs are answered
 	resubscribing resubscribing
@@ -483,6 +487,7 @@ func (c linkConn) agree(ack *mqtt.Connack) (seconds uint16) {
 	pe, p := c.peer, &ack.Properties
 	pe.sessionPresent = !pe.link.lost.Load()
 	_, pe.isUnio = findBridgeProperty(p)
+	pe.flights.KeepsOrder = pe.isUnio
 	seconds = pe.Connect.KeepAlive
 	if p.Has(mqtt.PropServerKeepAlive) {
 		seconds = p.ServerKeepAlive // [MQTT-3.2.2-21]
@@ -543,10 +548,13 @@ func (c linkConn) takeMailbox(roundTrip time.Duration) error {
 	}
 	c.bindSession(sub, session.New(cfg))
 	pe.session = &c.sess.Outbound
-	id, waiting := c.freeID()
+	id, oldestQoS := c.freeID()
+	if pe.link.skipsAnnounce.Load() {
+		pe.Announce = nil
+	}
 	if a := pe.Announce; a != nil {
-		// Messages of an earlier connection may fill the other broker's window.
-		if waiting && pe.sessionPresent {
+		// Only at QoS 2 do the messages of an earlier connection stay in the other broker's window.
+		if oldestQoS == 2 && pe.sessionPresent {
 			a.QoS = 0
 		}
 		a.PacketID = id
@@ -607,17 +615,17 @@ func (b *Broker) forgetStates(ref store.Ref, received map[uint16]uint64) {
 }
 
 // freeID returns a packet id that no message in flight has, and that none gets soon. Ids below it
-// are free, too. waiting reports whether the queue in the store has messages.
-func (c linkConn) freeID() (id uint16, waiting bool) {
+// are free, too. oldestQoS is that of the first message in the stored queue, or 0.
+func (c linkConn) freeID() (id uint16, oldestQoS byte) {
 	if c.sub.Ref() == 0 {
-		return before(c.sess.NextID()), false
+		return before(c.sess.NextID()), 0
 	}
 	var buffer [1]store.Delivery
 	first := c.b.store.Next(c.sub.Ref(), 0, buffer[:0])
-	if len(first) == 0 || first[0].PacketID == 0 {
-		return 65535, len(first) > 0
+	if len(first) == 0 {
+		return 65535, 0
 	}
-	return before(first[0].PacketID), true
+	return before(first[0].PacketID), first[0].QoS
 }
 
 // before returns the packet id that precedes id. It wraps around, because 0 is no packet id.
@@ -712,7 +720,7 @@ func (pe *peer) resume(d *store.Delivery) bool {
 func (pe *peer) acknowledged(a *mqtt.Ack, out session.Outcome) {
 	report := pe.Rejected
 	if a.PacketID == pe.announced && out.Done {
-		pe.announced = 0
+		pe.announced, pe.hasJustRefusedAnnounce = 0, a.Reason.Failed()
 		if pe.Unannounced != nil {
 			report = pe.Unannounced
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/testkit/memnet"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -14,6 +15,7 @@ import (
 type twoWayLink struct {
 	*otherBroker
 	b         *broker.Broker
+	clients   *memnet.Listener
 	options   broker.MailboxOptions
 	link      *broker.Link
 	conflicts atomic.Int64
@@ -31,7 +33,7 @@ func eachTwoWayLink(t *testing.T, test func(l *twoWayLink, qos byte, reconnect f
 				ID: "local", Stored: isStored, TwoWay: func(string) bool { return true },
 				Filters: toGet(byte(mqtt.SubscribeOptions(1).Bridged()), "z/#"),
 			}}
-			l.b, _ = serve(t, broker.Options{})
+			l.b, l.clients = serve(t, broker.Options{})
 			injectRetained(t, l.b, "z/a", "agreed", qos)
 			l.connect(t, false)
 			l.complete("z/a", "agreed")
@@ -140,6 +142,25 @@ func TestTheBridgesSideWinsAConflict(t *testing.T) {
 		l.becomeCalm()
 		l.arrive("later")
 		l.expect("later", 1)
+	})
+}
+
+func TestClientsSeeTheWinnerOfAConflictLast(t *testing.T) {
+	eachTwoWayLink(t, func(l *twoWayLink, qos byte, reconnect func()) {
+		injectRetained(l.t, l.b, "z/a", "ours", qos)
+		c, _ := connect(l.t, l.clients, clean("display"))
+		c.subscribe("z/a")
+		c.message()
+		reconnect()
+		l.complete("z/a", "ours")
+		l.arrive("theirs")
+		l.complete("z/a", "ours")
+		for _, want := range []string{"theirs", "ours"} {
+			if got := c.message(); string(got.Payload) != want {
+				l.t.Errorf("got %v; want %s", got, want)
+			}
+		}
+		c.quiet()
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/uniomq/unio/broker/internal/delay"
+	"github.com/uniomq/unio/broker/internal/link"
 	"github.com/uniomq/unio/broker/internal/netio"
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/mqtt"
@@ -51,6 +52,7 @@ func (c linkConn) Gone(cause error) {
 
 func (pe *peer) handle(of *conn, frame []byte, bt *batch) error {
 	c := linkConn{of, pe}
+	pe.hasJustRefusedAnnounce = false
 	switch mqtt.Type(frame[0] >> 4) {
 	case mqtt.PUBLISH:
 		return c.handlePublish(frame, bt)
@@ -118,7 +120,7 @@ func (c linkConn) handlePublish(frame []byte, bt *batch) error {
 	}
 	takeResentMark(p) // Another kind of broker may have retained it.
 	// A message is taken if it needs no routing: Incoming or an Interceptor has consumed it.
-	code, taken := mqtt.Success, true
+	code, taken, verdict := mqtt.Success, true, link.Accepted
 	switch {
 	case pe.Incoming != nil && !pe.Incoming(p):
 		if pe.Lost != nil && pe.Lost(p) {
@@ -128,8 +130,11 @@ func (c linkConn) handlePublish(frame []byte, bt *batch) error {
 	case c.b.options.Load().checkTopic(p.Topic) != nil:
 		c.dropIncoming(DropRefused, p.Topic)
 		code = mqtt.TopicNameInvalid
-	case !c.judgeIncoming(p):
 	default:
+		verdict = c.judgeIncoming(p)
+		if verdict == link.Replaced {
+			break
+		}
 		p.Retain = p.Retain && !c.b.options.Load().RefuseRetained
 		code, taken = c.admit(bt, p)
 	}
@@ -141,7 +146,10 @@ func (c linkConn) handlePublish(frame []byte, bt *batch) error {
 	bt.isReplay = bt.delay == delay.None && c.isReplay(bt, p)
 	defer func() { bt.isReplay = false }()
 	if p.QoS > 0 {
-		return c.receive(bt, p, digest)
+		return c.receive(bt, p, digest, verdict == link.Conflict)
+	}
+	if verdict == link.Conflict {
+		defer c.repeatWinner(bt, p)
 	}
 	return c.routePublish(bt, p, digest)
 }

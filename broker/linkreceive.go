@@ -32,6 +32,7 @@ type parked struct {
 
 	delay    int64 // This is batch.delay.
 	isReplay bool
+	isLoser  bool // It has lost a conflict.
 }
 
 const (
@@ -45,10 +46,10 @@ const (
 var errNoCapacityHere = errors.New("this broker has no room for the messages of the remote broker")
 
 // receive routes a message at QoS 1 or 2 that admit has accepted, or parks it.
-func (c linkConn) receive(bt *batch, p *mqtt.Publish, digest uint64) error {
+func (c linkConn) receive(bt *batch, p *mqtt.Publish, digest uint64, isLoser bool) error {
 	pe := c.peer
 	// A message must not overtake parked ones.
-	if len(pe.parked) == 0 && c.routeIfAble(bt, p, digest) {
+	if len(pe.parked) == 0 && c.routeIfAble(bt, p, digest, isLoser) {
 		return nil
 	}
 	// The other broker may repeat a parked message, because that has no acknowledgement yet.
@@ -58,7 +59,7 @@ func (c linkConn) receive(bt *batch, p *mqtt.Publish, digest uint64) error {
 	if int64(pe.parkedBytes) >= parkedLimit(c.b.memory.Largest()) {
 		return errNoCapacity // the other broker sends them again on the next connection
 	}
-	m := parked{p.Append(nil, mqtt.V5), digest, p.PacketID, bt.delay, bt.isReplay}
+	m := parked{p.Append(nil, mqtt.V5), digest, p.PacketID, bt.delay, bt.isReplay, isLoser}
 	pe.parked = append(pe.parked, m)
 	pe.parkedBytes += len(m.packet) + parkedCost
 	pe.waiting.Store(true)
@@ -75,7 +76,7 @@ func parkedLimit(memory int64) int64 {
 
 // routeIfAble routes and acknowledges a message, if there is room for it. Otherwise p and bt.delay
 // describe what must be parked.
-func (c linkConn) routeIfAble(bt *batch, p *mqtt.Publish, digest uint64) bool {
+func (c linkConn) routeIfAble(bt *batch, p *mqtt.Publish, digest uint64, isLoser bool) bool {
 	if err := c.postpone(bt, p); err != nil {
 		if _, isFull := errors.AsType[*resources.NoRoomError](err); isFull {
 			return false
@@ -88,6 +89,9 @@ func (c linkConn) routeIfAble(bt *batch, p *mqtt.Publish, digest uint64) bool {
 		return false
 	}
 	c.addAck(bt, p, digest, c.route(bt))
+	if isLoser {
+		c.repeatWinner(bt, p)
+	}
 	return true
 }
 
@@ -101,7 +105,7 @@ func (c linkConn) unpark(bt *batch) error {
 		if err := p.Decode(mqtt.V5, m.packet); err != nil {
 			return err
 		}
-		if !c.routeIfAble(bt, p, m.digest) {
+		if !c.routeIfAble(bt, p, m.digest, m.isLoser) {
 			return nil
 		}
 		pe.parked[0] = parked{}

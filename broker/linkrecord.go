@@ -52,7 +52,7 @@ func (bt *batch) beginChange(s match, minQoS byte) *mailbox {
 	if c.IsTwoWay {
 		c.Replaced = bt.replacedDigest(box.b)
 	}
-	box.record.Begin(c)
+	box.record.Begin(c, func() bool { return bt.isReplaced(box.b) })
 	return box
 }
 
@@ -240,12 +240,12 @@ func (c linkConn) notePong() {
 }
 
 // judgeIncoming keeps a message of the other broker from replacing a change of this one. It returns
-// false for one that nobody must get.
-func (c linkConn) judgeIncoming(p *mqtt.Publish) bool {
+// link.Replaced for one that nobody must get. After link.Conflict, repeatWinner must follow it.
+func (c linkConn) judgeIncoming(p *mqtt.Publish) link.Verdict {
 	pe := c.peer
 	box := &pe.link.mailbox
 	if box.o.TwoWay == nil {
-		return true
+		return link.Accepted
 	}
 	hasWaited := func(u mqtt.UserProperty) bool { return string(u.Name) == firstreceived.Property }
 	if !pe.isUnio {
@@ -254,13 +254,12 @@ func (c linkConn) judgeIncoming(p *mqtt.Publish) bool {
 		box.record.NoteWaited()
 	}
 	if !p.Retain || box.record.IsEmpty() {
-		return true
+		return link.Accepted
 	}
 	c.Lock()
 	c.noteAnswered()
 	c.Unlock()
 	verdict := box.record.Judge(p.Topic, p.Payload, time.Now())
-	// TODO: Give the clients here the winning value once more, or they have seen the loser last.
 	if verdict == link.Conflict {
 		p.Retain = false
 		pe.recordChanged()
@@ -268,5 +267,19 @@ func (c linkConn) judgeIncoming(p *mqtt.Publish) bool {
 			pe.Conflict(string(p.Topic))
 		}
 	}
-	return verdict != link.Replaced
+	return verdict
+}
+
+// repeatWinner routes the value that has won a conflict as a replay, so that clients see it last.
+func (c linkConn) repeatWinner(bt *batch, loser *mqtt.Publish) {
+	winner := c.peer.link.mailbox.record.Newest(string(loser.Topic))
+	if winner == nil || c.b.calendar.HasExpired(winner, bt.date) {
+		return
+	}
+	// At another QoS it could overtake the loser.
+	c.load(bt, &mqtt.Publish{Topic: loser.Topic, Payload: winner.Payload, QoS: loser.QoS})
+	bt.message.origin, bt.message.forwarded = store.OriginReplay, winner.Properties
+	if !c.lacksCapacity(bt) {
+		c.b.router.publish(bt)
+	}
 }

@@ -86,8 +86,7 @@ func (pe *peer) excuses(a *mqtt.Ack, frame []byte) bool {
 	return err == nil
 }
 
-// repeat sends the oldest message again that is due, when no other one waits for its answer. The
-// caller holds the lock of c.
+// repeat sends the messages again that are due, the oldest first. The caller holds the lock of c.
 func (c linkConn) repeat(bt *batch) {
 	pe := c.peer
 	for {
@@ -144,6 +143,7 @@ func (c linkConn) review() error {
 	l, flights := c.peer.link, c.peer.flights.All()
 	c.noteAnswered()
 	l.mailbox.record.Disconnected()
+	l.skipsAnnounce.Store(c.peer.hasJustRefusedAnnounce)
 	for d := c.sess.Front(); d != nil; d = c.sess.Front() {
 		c.b.drop(c.sub, DropQueueFull, d.Message.Topic, d.Message.ClientID)
 		c.sess.Pop()

@@ -32,9 +32,11 @@ type message struct {
 	outbox store.Ref
 	// wasDelayed says that the message leaves DelayedLog.
 	wasDelayed bool
-	// replaced is the retained message that this one has replaced on a broker that is alone.
-	replaced *store.Message
-	stored   *store.Message // the copy that kept has made; nil: there is none yet
+	// On a broker that is alone, isRetained says that the message has become the retained one of
+	// its topic, and replaced is the one before it.
+	isRetained bool
+	replaced   *store.Message
+	stored     *store.Message // the copy that kept has made; nil: there is none yet
 }
 
 // kept returns a copy of bt.message that stays valid after the batch. It makes the copy once, and

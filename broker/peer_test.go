@@ -310,6 +310,34 @@ func TestTheAnnouncementNeedsNoRoom(t *testing.T) {
 	r.leave()
 }
 
+// With max_queued_messages 0, Debian's Mosquitto 2.0.11 ends a connection after each denied message.
+func TestARefusedAnnouncementDoesNotEndEachConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, _ := serve(t, broker.Options{})
+		link := openLink(t, b, broker.MailboxOptions{Filters: toGet(1, "out")})
+		connect := func() *otherBroker {
+			p := asBridge
+			p.Announce = &mqtt.Publish{Topic: []byte("state"), Payload: []byte("1"), QoS: 1}
+			return accept(t, link, p, mqtt.Connack{SessionPresent: true})
+		}
+		for _, endsAtRefusal := range []bool{true, false, true} {
+			inject(t, b, &store.Message{Topic: "out", QoS: 1})
+			r := connect()
+			state, m := r.receive("state", "1"), r.receive("out", "")
+			r.send(&mqtt.Ack{Kind: mqtt.PUBACK, PacketID: state.PacketID, Reason: mqtt.NotAuthorized})
+			if endsAtRefusal {
+				synctest.Wait()
+				r.leave()
+				r = connect()
+				m = r.receive("out", "")
+			}
+			r.send(&mqtt.Ack{Kind: mqtt.PUBACK, PacketID: m.PacketID})
+			synctest.Wait()
+			r.leave()
+		}
+	})
+}
+
 func TestRetainedMessagesOfALinkOutliveItsConnection(t *testing.T) {
 	t.Parallel()
 	b, l := serve(t, broker.Options{

@@ -145,6 +145,11 @@ func (c *conn) acceptOnce(bt *batch, digest uint64) (fresh bool, err error) {
 
 // routePublish routes a message that admit has accepted, if there is room for it.
 func (c *conn) routePublish(bt *batch, p *mqtt.Publish, digest uint64) error {
+	if p.QoS > 0 && c.isRemoteLink() && c.followsRefused(p) {
+		c.dropIncoming(DropRefused, p.Topic)
+		c.addAck(bt, p, digest, mqtt.QuotaExceeded)
+		return nil
+	}
 	if err := c.postpone(bt, p); err != nil {
 		code := c.refuseDelayed(bt, p, err)
 		if full, ok := errors.AsType[*resources.NoRoomError](err); ok {

@@ -30,6 +30,7 @@ func (rm *retainedMessages) retain(bt *batch, m *message) {
 	kept := bt.kept()
 	fresh, old := rm.Put(kept)
 	changed := fresh != nil || old != nil
+	m.isRetained = true
 	if old != nil {
 		m.replaced = old.Message
 	}

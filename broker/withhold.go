@@ -21,8 +21,6 @@ var errSendAgain = fmt.Errorf("there is room again for the messages that were re
 func (c *conn) refuseForNow(
 	bt *batch, p *mqtt.Publish, digest uint64, code mqtt.ReasonCode, lasts func() bool,
 ) {
-	// TODO: Refuse the later messages of a bridge too, until it repeats a refused one. With its
-	// wide window, up to 1,023 of them overtake this one if there is room again meanwhile.
 	if c.version == mqtt.V5 || p.QoS == 0 {
 		c.addAck(bt, p, digest, code)
 		return

@@ -1,9 +1,8 @@
-// Package link has what a bridge remembers about its connection to another broker: the messages
-// that are not accepted yet (Flights), its rate (Pace), which retained messages the other broker
-// still needs (Transfer), which it has got (SentValues) and which are outdated (Overtakers), and
-// which of that broker's messages only answer a SUBSCRIBE (Answers).
+// Package link has what a bridge remembers about another broker: the messages that are not accepted
+// yet (Flights), its rate (Pace), which retained messages that broker may lack (Record), and which
+// of its messages only answer a SUBSCRIBE (Answers).
 //
-// It does no I/O, and has no locks: the connection that owns a value guards it.
+// It does no I/O. A Record has a lock of its own, and the connection guards the other values.
 package link
 
 import (
@@ -62,14 +61,18 @@ func (f *Flight) WasRefused() bool { return f.trouble != nil && !errors.Is(f.tro
 // A message that it refuses for now, or does not answer, stays in flight: it keeps its packet id,
 // and its place in the store. No new message at QoS 1 or 2 leaves until all such messages were sent
 // again and accepted, the oldest first. After that messages leave one at a time for a while,
-// because only then can none overtake one that is refused. See ADR 81.
+// unless the other broker lets none overtake one that it has refused. See ADR 81.
 type Flights struct {
+	// KeepsOrder says that the other broker refuses all messages that follow a refused one.
+	KeepsOrder bool
+
 	all        []Flight
 	firstSince time.Time // This is since when all[0] is the oldest one.
 	due        int       // So many of them must be sent again.
 
 	retries      int // The oldest message has been refused so often.
 	retryAt      time.Time
+	ended        int       // With KeepsOrder, so many messages have ended since the last refusal.
 	carefulUntil time.Time // Until then only one message is in flight.
 	// unclearCode is a code without a clear meaning for which a message was given up. hasAccepted
 	// says whether the other broker has accepted a message since then.
@@ -129,6 +132,9 @@ func (fs *Flights) Keeps(a *mqtt.Ack, now time.Time) bool {
 	}
 	if !a.Reason.Failed() || fs.isFinal(a, refusedFor) {
 		fs.hasAccepted = !a.Reason.Failed()
+		if fs.KeepsOrder && fs.due > 0 {
+			fs.ended++
+		}
 		fs.remove(i, now)
 		return false
 	}
@@ -140,23 +146,30 @@ func (fs *Flights) Keeps(a *mqtt.Ack, now time.Time) bool {
 	return true
 }
 
-// isFinal reports whether a refusal is about the message itself, so that waiting does not help.
-func (fs *Flights) isFinal(a *mqtt.Ack, refusedFor time.Duration) bool {
-	switch a.Reason {
+// IsFinalRefusal reports whether a refusal is about the message itself, so that waiting does not
+// help. reason is its reason string.
+func IsFinalRefusal(code mqtt.ReasonCode, reason string) bool {
+	switch code {
 	case mqtt.QuotaExceeded:
-		return string(a.Properties.ReasonString) == OversizeReason
+		return reason == OversizeReason
 	case mqtt.PacketIdentifierInUse, mqtt.MessageRateTooHigh, mqtt.ServerBusy,
-		mqtt.ServerUnavailable:
+		mqtt.ServerUnavailable, mqtt.UnspecifiedError, mqtt.ImplementationSpecificError:
 		return false
-	case mqtt.UnspecifiedError, mqtt.ImplementationSpecificError:
-		if refusedFor >= unclearRefusalTime {
-			fs.unclearCode = a.Reason
-			return true
-		}
-		return refusedFor >= repeatedRefusalTime && fs.unclearCode == a.Reason && fs.hasAccepted
 	default:
 		return true
 	}
+}
+
+// isFinal is IsFinalRefusal, and also true for a refusal without a clear cause that has lasted.
+func (fs *Flights) isFinal(a *mqtt.Ack, refusedFor time.Duration) bool {
+	if a.Reason != mqtt.UnspecifiedError && a.Reason != mqtt.ImplementationSpecificError {
+		return IsFinalRefusal(a.Reason, string(a.Properties.ReasonString))
+	}
+	if refusedFor >= unclearRefusalTime {
+		fs.unclearCode = a.Reason
+		return true
+	}
+	return refusedFor >= repeatedRefusalTime && fs.unclearCode == a.Reason && fs.hasAccepted
 }
 
 func (fs *Flights) remove(i int, now time.Time) {
@@ -179,27 +192,35 @@ func (fs *Flights) postpone(f *Flight, trouble error, now time.Time) {
 	if !f.isDue {
 		fs.due++
 	}
-	f.isDue, f.trouble = true, trouble
-	fs.BeCareful(now)
+	f.isDue, f.trouble, fs.ended = true, trouble, 0
+	if !fs.KeepsOrder {
+		fs.BeCareful(now)
+	}
 }
 
-// NextRetry returns the oldest message and the time from which it may be sent again. It returns nil
-// if none is due, or while another one still waits for its answer.
+// NextRetry returns the oldest message that is due, and the time from which it may be sent again.
+// It returns nil if none is due, or while another one still waits for its answer. With KeepsOrder,
+// one more may wait for each that has ended, so their number doubles in each round trip.
 func (fs *Flights) NextRetry() (f *Flight, at time.Time) {
-	if fs.due == 0 || fs.due < len(fs.all) {
+	if fs.due == 0 || len(fs.all)-fs.due > fs.ended {
 		return nil, time.Time{}
 	}
-	return &fs.all[0], fs.retryAt
+	return &fs.all[fs.oldestDue()], fs.retryAt
+}
+
+func (fs *Flights) oldestDue() int {
+	return slices.IndexFunc(fs.all, func(f Flight) bool { return f.isDue })
 }
 
 // Retried notes that the message of NextRetry has been sent again.
 func (fs *Flights) Retried() {
-	fs.all[0].isDue, fs.all[0].pongs = false, fs.pongs+fs.pings
+	f := &fs.all[fs.oldestDue()]
+	f.isDue, f.pongs = false, fs.pongs+fs.pings
 	fs.due--
 }
 
 // GiveUp removes the message of NextRetry.
-func (fs *Flights) GiveUp(now time.Time) { fs.remove(0, now) }
+func (fs *Flights) GiveUp(now time.Time) { fs.remove(fs.oldestDue(), now) }
 
 // Pinged notes a PINGREQ.
 func (fs *Flights) Pinged() { fs.pings++ }

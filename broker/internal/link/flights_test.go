@@ -2,6 +2,7 @@ package link
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -44,6 +45,27 @@ func TestARefusedMessageIsRepeatedWhenTheOthersAreAnswered(t *testing.T) {
 	fs.Retried()
 	if !fs.HoldsBack(start) || fs.HoldsBack(start.Add(carefulTime)) {
 		t.Error("messages do not leave one at a time for carefulTime")
+	}
+}
+
+func TestRetriesDoubleInEachRoundTripIfTheOtherBrokerKeepsTheOrder(t *testing.T) {
+	fs := flightsOf(15)
+	fs.KeepsOrder = true
+	for id := range uint16(15) {
+		fs.Keeps(puback(id+1, mqtt.QuotaExceeded), start)
+	}
+	for _, want := range [][]uint16{{1}, {2, 3}, {4, 5, 6, 7}, {8, 9, 10, 11, 12, 13, 14, 15}} {
+		var sent []uint16
+		for f, _ := fs.NextRetry(); f != nil; f, _ = fs.NextRetry() {
+			sent = append(sent, f.PacketID)
+			fs.Retried()
+		}
+		if !slices.Equal(sent, want) || fs.HoldsBack(start) != fs.HasDue() {
+			t.Fatalf("it sends %v again; want %v, and then new messages", sent, want)
+		}
+		for _, id := range sent {
+			fs.Keeps(puback(id, mqtt.Success), start)
+		}
 	}
 }
 

@@ -151,10 +151,14 @@ func (r *Record) makeLacking(c *Change) {
 	r.move(c, lacking)
 }
 
-// Begin notes a new change, before it is sent or queued. Routed must follow.
-func (r *Record) Begin(c Change) {
+// Begin notes a new change, before it is sent or queued. Routed must follow. isReplaced reports
+// whether the topic has a newer value already, whose Begin may have come first.
+func (r *Record) Begin(c Change, isReplaced func() bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if isReplaced() {
+		return
+	}
 	c.connection = r.connection
 	old := r.changes[c.Message.Topic]
 	if old != nil && !old.isSuperseded && (old.stage < unsynced || r.isInDoubt) {
@@ -326,7 +330,8 @@ func (r *Record) IsOutdated(d *store.Delivery) bool {
 	case c.has(d.Message.Payload):
 		return false
 	}
-	return c.hasOvertaken || !isFromQueue && c.stage > direct
+	isAheadInQueue := c.stage >= queued && c.Ordinal < d.Ordinal
+	return c.hasOvertaken || isAheadInQueue || !isFromQueue && c.stage > direct
 }
 
 // Left notes that a retained message has left. mayBeUndone says that an older one of its topic may
@@ -400,6 +405,16 @@ func (r *Record) TakeObsolete(n int) []string {
 	taken := r.obsolete[:n:n]
 	r.obsolete = r.obsolete[n:]
 	return taken
+}
+
+// Newest returns the message of a topic's change, or nil.
+func (r *Record) Newest(topic string) *store.Message {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if c := r.changes[topic]; c != nil {
+		return WithoutCopyMark(c.Message)
+	}
+	return nil
 }
 
 // MarkOf returns the Mark that the store must have for a topic, if it must have one.

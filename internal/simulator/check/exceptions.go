@@ -127,12 +127,6 @@ var exceptions = []predicate{
 			return own.retain && own.route != byBridge && own.latest >= p.earliest
 		})
 	}},
-	// bridges.md: the messages that are in flight at a rejection can overtake the rejected one.
-	{"overtaken-at-rejection", rules(outOfOrder), func(m *model, v *violation) bool {
-		old := v.publication.came(byBridge)
-		return old != nil && m.had(old.earliest, old.earliest+moment, fullDisks...) &&
-			v.other.earliest <= m.calmAfter(old.site, old.earliest)
-	}},
 	// bridges.md: a bridge is blocked if the remote broker refuses its subscription to a queue.
 	{"bridged-queue-deleted", rules(history.RedAfterHeal), func(m *model, v *violation) bool {
 		return v.complaint.Subject == "bridge" &&

@@ -123,11 +123,6 @@ var repeatBorders = []border{
 		s.fault(plan.PowerCut, 0, cut, cut+1)
 		receive(reconnect(subscriber, cut, cut+2), m, 1, cut+2)
 	}},
-	{"overtaken-at-rejection", func(s stage, which side) {
-		s.bridge()
-		swap(s.join(plain), subscribe(s.join(plan.Client{Site: 1}), "a/#", 2))
-		s.fault(plan.DiskFull, 1, either(which, 9.0, 12), 13).Sites = []int{1}
-	}},
 	{"replay-in-doubt", func(s stage, which side) {
 		replay(s)
 		s.fault(plan.CutLink, 0, either(which, 31.0, 33), 34)

@@ -10,21 +10,9 @@ import (
 // past them. Each predicate is as narrow as a client can tell, and has a plan with its name in
 // testdata/simulation. Who mends a fault removes its predicate, and keeps its plan.
 var knownFaults = []predicate{
-	// TODO: At the remote broker, a change at QoS 0 passes an older one in the queue of the
-	// bridge's session. The site then retains the older one until its next connect.
-	{"remote-value-overtaken", rules(differentValues), func(m *model, v *violation) bool {
-		t := v.shared
-		return m.mayHaveCrossed(t, remote, func(newer *publication) bool {
-			isOvertaken := func(p *publication) bool {
-				older := m.crossingOf(p)
-				return valueOf(p) == t.values[local] && older.qos > 0 &&
-					older.earliest <= newer.earliest && newer.earliest <= m.crossedBy(older)
-			}
-			return newer.qos == 0 && slices.ContainsFunc(t.changes[remote], isOvertaken)
-		})
-	}},
 	// TODO: If two clients change a topic at the same time, their broker may retain the messages in
-	// one order, and give them to the bridge in the other.
+	// one order, and give them to the bridge in the other. Only a single broker notices that, and
+	// only if the change that prevails is no clearing.
 	{"simultaneous-changes", rules(differentValues), func(m *model, v *violation) bool {
 		t := v.shared
 		for site, changes := range t.changes {
@@ -33,7 +21,8 @@ var knownFaults = []predicate{
 					return p.publisher() != kept.publisher() &&
 						kept.earliest <= m.readBy(p) && p.earliest <= m.readBy(kept)
 				}
-				if slices.ContainsFunc(m.sourcesOf(changes, t.values[1-site]), isRival) {
+				if (m.setup.IsCluster(site) || kept.message.Clears) &&
+					slices.ContainsFunc(m.sourcesOf(changes, t.values[1-site]), isRival) {
 					return true
 				}
 			}

@@ -331,7 +331,10 @@ func (f *fanOut) cross(p *publication, line plan.BridgeLine) {
 	} else if p.retain {
 		crossed.repeatable = crossed.repeatable || f.mayBeSentAgain(crossed)
 	}
-	if !returns || mayReconnect {
+	// After a conflict, the clients of the site get the value that has won once more.
+	mayWin := returns && line.Direction == "both" && f.hasWriter[p.place]
+	crossed.repeatable = crossed.repeatable || mayWin
+	if !returns || mayReconnect || mayWin {
 		f.add(crossed)
 	}
 }

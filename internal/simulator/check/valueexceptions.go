@@ -11,10 +11,13 @@ import (
 
 // valueExceptions has the reasons for which the two ends of a bridge may retain different values.
 var valueExceptions = []predicate{
-	// bridges.md: a site does not learn of a clearing at QoS 0 that it has missed.
+	// bridges.md: a site does not learn of a clearing at QoS 0 that it has missed, or that has
+	// passed the value in the remote queue.
 	{"clearing-missed", rules(differentValues), func(m *model, v *violation) bool {
-		return v.shared.values[remote] == "" && m.mayHaveCrossed(v.shared, remote,
-			func(crossed *publication) bool { return crossed.qos == 0 && !crossed.certain })
+		t := v.shared
+		return t.values[remote] == "" && m.mayHaveCrossed(t, remote, func(c *publication) bool {
+			return c.qos == 0 && (!c.certain || m.mayPassLocalValue(t, c))
+		})
 	}},
 	// concepts.md: the queue of the bridge's session at the remote broker drops a value, and also
 	// its replay.
@@ -74,6 +77,16 @@ func (m *model) mayHaveCrossed(t *sharedTopic, site int, holds func(*publication
 			crossed := m.crossingOf(p)
 			return crossed != nil && holds(crossed)
 		})
+}
+
+// mayPassLocalValue reports whether the value that the local site has in the end may have waited in
+// the remote queue when a newer change has crossed.
+func (m *model) mayPassLocalValue(t *sharedTopic, newer *publication) bool {
+	return slices.ContainsFunc(t.changes[remote], func(p *publication) bool {
+		older := m.crossingOf(p)
+		return valueOf(p) == t.values[local] && older.qos > 0 &&
+			older.earliest <= newer.earliest && newer.earliest <= m.crossedBy(older)
+	})
 }
 
 // mayHaveWaitedFor reports whether the value that the local site has in the end is a remote change,

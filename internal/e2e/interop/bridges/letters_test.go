@@ -20,7 +20,8 @@ func refusingHub(t *testing.T, program string) (hub *node, section []string, gra
 	t.Helper()
 	rules := filepath.Join(t.TempDir(), "acl")
 	servertest.Write(t, rules, "topic read #\ntopic site7/#\n")
-	hub = begin(t, program, "acl_file "+rules)
+	// With 0, Debian's Mosquitto 2.0.11 ends a connection after each message that it denies.
+	hub = begin(t, program, "acl_file "+rules, "max_queued_messages 100000")
 	section = []string{
 		"connection x", "address " + hub.Address(), "remote_clientid x",
 		"restart_timeout 1", "topic sensors/# out 1",
@@ -60,10 +61,7 @@ func (m *machine) awaitOutput(want string, args ...string) {
 
 func TestRefusedMessagesOutlastAKillAndARetirement(t *testing.T) {
 	t.Parallel()
-	// TODO: Add mosquitto. With MQTT 5.0, version 2.0.11 resets the connection again and again: if
-	// it denies the bridge's state at QoS 0 (see broker.Peer.Announce), and also for a cause that
-	// is not known yet.
-	for _, program := range []string{unio} {
+	for _, program := range []string{unio, mosquitto} {
 		t.Run(program, func(t *testing.T) {
 			t.Parallel()
 			hub, section, grant := refusingHub(t, program)
@@ -92,6 +90,18 @@ func TestRefusedMessagesOutlastAKillAndARetirement(t *testing.T) {
 			edge.awaitOutput("Deleted 0 messages.", "bridge", "discard", "x", "--yes")
 		})
 	}
+}
+
+func TestABridgeWorksAlthoughMosquittoDeniesItsState(t *testing.T) {
+	t.Parallel()
+	rules := filepath.Join(t.TempDir(), "acl")
+	servertest.Write(t, rules, "topic sensors/#\n")
+	hub := begin(t, mosquitto, "acl_file "+rules)
+	center := hub.join("sensors/#", 1)
+	edge := begin(t, unio, "connection x", "address "+hub.Address(), "restart_timeout 1",
+		"topic sensors/# out")
+	edge.join("none", 0).publish("sensors/1", "21", 1)
+	center.expect("sensors/1 21")
 }
 
 func TestDeadLettersMoveWithTheirBridge(t *testing.T) {
