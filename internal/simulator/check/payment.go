@@ -122,7 +122,7 @@ func (m *model) mostCopies(v *violation) int {
 		return v.copies
 	}
 	faults := m.faultsIn(p.earliest-lateMoves, v.at)
-	published := len(m.byID[p.message.ID]) * p.message.Sends * (1 + 2*faults)
+	published := (len(m.byID[p.message.ID]) + m.conflictsWith(p)) * p.message.Sends * (1 + 2*faults)
 	connections := 0
 	for _, c := range m.receiversOf(v) {
 		for _, conn := range c.Connections {

@@ -194,6 +194,21 @@ func (m *model) mayMeetConflict(p *publication) bool {
 			func(own *publication) bool { return own.earliest > p.latest }), p.earliest)
 }
 
+// conflictsWith returns how many remote changes may have lost a conflict with a publication. The
+// clients of the bridge's site get the winner again after each.
+func (m *model) conflictsWith(p *publication) (n int) {
+	if p.site != local {
+		return 0
+	}
+	for _, other := range m.byTopic[p.place] {
+		if other.retain && other.message != p.message && other.parent != nil &&
+			other.parent.route != byBridge && m.mayMeetConflict(other) {
+			n++
+		}
+	}
+	return n
+}
+
 // lastOf returns the change that was sent last, of those that their site must have stored. It may
 // be nil.
 func (m *model) lastOf(changes []*publication) (last *publication) {
@@ -258,9 +273,13 @@ func (f *fanOut) mayBeSentAgain(crossed *publication) bool {
 	isInDoubt := crossed.qos == 0 && !f.bridgeIsCalm(crossed.earliest, crossed.earliest+while)
 	mayConflict := crossed.line.Direction == "both" && f.hasWriter[crossed.place]
 	if !f.setup.BridgeV5 { // The copy has no mark.
-		return mayConflict || isInDoubt || crossed.line.Direction == "out" && mayReconnect
+		// A restart finds the topic lacking until the bridge has stored that the change has arrived.
+		forgottenBy := f.afterCalm(crossed.earliest, confirmTime+lazySync)
+		return mayConflict || isInDoubt || crossed.line.Direction == "out" && mayReconnect ||
+			f.had(crossed.earliest, forgottenBy, processEnds...)
 	}
 	// A marked copy is news only if the remote broker retains something else by then.
-	mayBeLost := isInDoubt && f.had(crossed.earliest, never, processEnds...)
+	mayBeLost := isInDoubt && (f.had(crossed.earliest, never, processEnds...) ||
+		f.had(crossed.earliest, never, fullDisks...))
 	return mayConflict || mayBeLost || f.hasWriter[crossed.place] && mayReconnect
 }
