@@ -85,8 +85,8 @@ func (b *settings) adviceOnHello(ctx context.Context, d client.Dialer, err error
 	}
 	switch {
 	case isRefused:
-		return "the server refuses all cipher suites that Unio has, or the name in address: " +
-			"enable a suite with ECDHE and AES-GCM there, or use a proxy that ends TLS"
+		return "the server refuses all cipher suites that Unio has, their curves or signatures, or " +
+			"the name in address: give it ECDHE, AES-GCM, P-256 and SHA-256, or use a TLS proxy"
 	case b.TLS.ByPort && (isClosed(err) || errors.As(err, new(tls.RecordHeaderError))):
 		return "the server does not answer with TLS, which is the default on port 8883: if it " +
 			"has none, set 'bridge_tls_use_os_certs false'"

@@ -108,6 +108,13 @@ func TestADefectOfTheCAIsNamedWithItsRemedy(t *testing.T) {
 		"has CA:FALSE":       func(c *x509.Certificate) { c.IsCA = false },
 		"has no keyCertSign": func(c *x509.Certificate) { c.KeyUsage = x509.KeyUsageCRLSign },
 		"has expired":        func(c *x509.Certificate) { c.NotAfter = c.NotBefore },
+		"has no serverAuth": func(c *x509.Certificate) {
+			c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
+		},
+		"has nameConstraints": func(c *x509.Certificate) {
+			_, network, _ := net.ParseCIDR("192.0.2.0/24")
+			c.PermittedIPRanges = []*net.IPNet{network}
+		},
 		"has an unknown critical extension": func(c *x509.Certificate) {
 			c.ExtraExtensions = []pkix.Extension{{Id: []int{1, 2, 3}, Critical: true}}
 		},

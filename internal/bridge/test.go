@@ -69,7 +69,7 @@ func (b *settings) test(ctx context.Context, w io.Writer) error {
 		t := &test{cfg: b, out: w}
 		err := t.run(ctx, a)
 		if t.awaitsConnack && (b.needs311(err) || b.mayNeed311(err)) {
-			t.say("MQTT", "5.0 is refused, so the bridge falls back to 3.1.1")
+			t.say("MQTT", "5.0 has failed. The bridge falls back to 3.1.1 if that works")
 			t.fallsBack = true
 			err = t.run(ctx, a)
 		}

@@ -3,6 +3,7 @@ package certs
 import (
 	"bytes"
 	"context"
+	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -42,6 +43,9 @@ func FindDefect(ctx context.Context, o ClientOptions, err error) (Defect, bool) 
 			return d, true
 		}
 		child = issuers[i]
+		if d := restrictionOf(child, err); d != (Defect{}) {
+			return d, true
+		}
 	}
 	return Defect{}, false
 }
@@ -52,15 +56,42 @@ func signed(issuer, child *x509.Certificate) bool {
 		return false
 	}
 	err := issuer.CheckSignature(child.SignatureAlgorithm, child.RawTBSCertificate, child.Signature)
-	return err == nil || errors.As(err, new(x509.InsecureAlgorithmError))
+	return err == nil || errors.As(err, new(x509.InsecureAlgorithmError)) || hasShortKey(issuer)
+}
+
+// hasShortKey reports whether a certificate has an RSA key that crypto/rsa refuses to use.
+func hasShortKey(c *x509.Certificate) bool {
+	key, isRSA := c.PublicKey.(*rsa.PublicKey)
+	return isRSA && key.N.BitLen() < 1024
+}
+
+func defectOfCA(ca *x509.Certificate, what, remedy string) Defect {
+	return Defect{fmt.Sprintf("the CA %.30q %s", ca.Subject.String(), what), remedy}
+}
+
+// restrictionOf returns the restriction of an authority for which a handshake has failed with err.
+// The result is zero if it has none.
+func restrictionOf(ca *x509.Certificate, err error) Defect {
+	invalid, isInvalid := errors.AsType[x509.CertificateInvalidError](err)
+	forServers := func(u x509.ExtKeyUsage) bool {
+		return u == x509.ExtKeyUsageServerAuth || u == x509.ExtKeyUsageAny
+	}
+	constraints := len(ca.PermittedDNSDomains) + len(ca.ExcludedDNSDomains) +
+		len(ca.PermittedIPRanges) + len(ca.ExcludedIPRanges)
+	switch {
+	case isInvalid && invalid.Reason == x509.CANotAuthorizedForThisName && constraints > 0:
+		return defectOfCA(ca, "has nameConstraints that exclude the server",
+			"issue it again with the server's names")
+	case len(ca.ExtKeyUsage) > 0 && !slices.ContainsFunc(ca.ExtKeyUsage, forServers):
+		return defectOfCA(ca, "has no serverAuth in its extendedKeyUsage", "issue it again with that")
+	}
+	return Defect{}
 }
 
 // defectOf returns why an authority, with a number of others below it, cannot vouch for the
 // certificate that it has signed. The result is zero if it can.
 func defectOf(ca, child *x509.Certificate, below int, now time.Time) Defect {
-	defect := func(what, remedy string) Defect {
-		return Defect{fmt.Sprintf("the CA %.30q %s", ca.Subject.String(), what), remedy}
-	}
+	defect := func(what, remedy string) Defect { return defectOfCA(ca, what, remedy) }
 	weakHashes := []x509.SignatureAlgorithm{x509.MD5WithRSA, x509.SHA1WithRSA, x509.ECDSAWithSHA1}
 	switch {
 	case ca.Version == 3 && !ca.BasicConstraintsValid:
@@ -71,6 +102,8 @@ func defectOf(ca, child *x509.Certificate, below int, now time.Time) Defect {
 		return defect("has no keyCertSign in its keyUsage", "issue it again with that")
 	case ca.BasicConstraintsValid && ca.MaxPathLen >= 0 && below > ca.MaxPathLen:
 		return defect("has too low a pathlen in its basicConstraints", "issue it again without one")
+	case hasShortKey(ca):
+		return defect("has an RSA key of less than 1,024 bits", "replace it by one with 2,048")
 	case len(ca.UnhandledCriticalExtensions) > 0:
 		return defect("has an unknown critical extension", "issue it again without that")
 	case now.After(ca.NotAfter):
