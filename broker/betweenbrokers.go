@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/link"
+	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/firstreceived"
 	"github.com/uniomq/unio/mqtt"
@@ -57,9 +58,26 @@ func (n *negotiation) recognizeBridge() {
 // message again that this broker has had for two seconds, so it must be synced by then.
 func (c *conn) isRemoteLink() bool { return c.joinsBrokers && c.ns.role.hello() == nil }
 
-// noteRefusal is called for each message at QoS 1 or 2 that is refused to another Unio's Link.
+// unretainedTopic is that of the empty message by which a server tells a Link that it has not
+// retained a message at QoS 0. No client can publish there.
+const unretainedTopic = "$SYS/unio/unretained"
+
+// reportUnretained makes another Unio's Link send the values again that nothing has confirmed yet.
+// It leaves at once, ahead of the PINGRESP that would confirm them.
+func (c *conn) reportUnretained(bt *batch) {
+	c.Lock()
+	defer c.Unlock()
+	if c.phase < session.Closing {
+		bt.packet(c, &mqtt.Publish{Topic: []byte(unretainedTopic)})
+	}
+}
+
+// noteRefusal is called for each message that is refused to another Unio's Link.
 func (c *conn) noteRefusal(bt *batch, p *mqtt.Publish, code mqtt.ReasonCode) {
-	if link.IsFinalRefusal(code.In(mqtt.PUBACK), bt.reasonString) {
+	if p.QoS == 0 && p.Retain {
+		c.reportUnretained(bt)
+	}
+	if p.QoS == 0 || link.IsFinalRefusal(code.In(mqtt.PUBACK), bt.reasonString) {
 		return
 	}
 	c.Lock()

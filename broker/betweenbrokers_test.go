@@ -324,3 +324,35 @@ func TestAValueThatANewerOneMayHavePassedIsNotRetainedByAnEdge(t *testing.T) {
 		})
 	}
 }
+
+func TestARefusedValueAtQoS0ArrivesOrIsRejected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		refusals := map[string][]error{
+			"z/busy":   {mqtt.QuotaExceeded, mqtt.QuotaExceeded},
+			"z/denied": {mqtt.NotAuthorized, mqtt.NotAuthorized},
+		}
+		refuse := interceptor(func(_ *broker.Client, p *mqtt.Publish) (err error) {
+			if left := refusals[string(p.Topic)]; len(left) > 0 {
+				err, refusals[string(p.Topic)] = left[0], left[1:]
+			}
+			return err
+		})
+		edge, _ := serve(t, broker.Options{})
+		_, hub := serve(t, broker.Options{Interceptors: []broker.Interceptor{refuse}})
+		link := openLink(t, edge, broker.MailboxOptions{Filters: toGet(retainAsPublished, "z/#")})
+		center, rejected := join(t, hub), make(chan mqtt.ReasonCode, 2)
+		l := &linked{t: t, link: link, to: hub, peer: asBridge}
+		l.peer.MaxQoS = func(*store.Message) byte { return 0 }
+		l.peer.Rejected = func(code mqtt.ReasonCode) { rejected <- code }
+		l.connect()
+		for _, name := range []string{"z/fine", "z/denied", "z/busy"} {
+			injectRetained(t, edge, name, "on", 0)
+		}
+		<-time.After(time.Minute)
+		if len(center.got) != 2 || len(rejected) != 1 {
+			t.Fatalf("%d have arrived, and %d are rejected", len(center.got), len(rejected))
+		}
+		center.expect("z/fine on", "z/busy on")
+		l.disconnect()
+	})
+}

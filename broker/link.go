@@ -708,7 +708,8 @@ func (pe *peer) resume(d *store.Delivery) bool {
 		return false
 	}
 	d.QoS = min(d.QoS, pe.maxQoS)
-	if pe.MaxQoS != nil && d.State != store.Released {
+	// A copy for a Unio may need an answer although its line has QoS 0: see repeatUnconfirmed.
+	if pe.MaxQoS != nil && d.State != store.Released && (!pe.isUnio || !link.IsCopy(d.Message)) {
 		d.QoS = min(d.QoS, pe.MaxQoS(d.Message))
 	}
 	return true

@@ -111,6 +111,10 @@ func (c linkConn) handlePublish(frame []byte, bt *batch) error {
 	if err := topic.ValidName(p.Topic); err != nil {
 		return fmt.Errorf("%w: %w", err, mqtt.TopicNameInvalid)
 	}
+	if pe.isUnio && p.QoS == 0 && string(p.Topic) == unretainedTopic {
+		c.repeatUnconfirmed()
+		return nil
+	}
 	var digest uint64
 	if p.QoS == 2 {
 		digest = session.Digest(p)

@@ -239,6 +239,14 @@ func (c linkConn) notePong() {
 	pe.recordChanged()
 }
 
+// repeatUnconfirmed is called if the other broker has not retained a message at QoS 0.
+func (c linkConn) repeatUnconfirmed() {
+	if pe := c.peer; pe.maxQoS > 0 {
+		pe.link.mailbox.record.RepeatUnconfirmed()
+		pe.recordChanged()
+	}
+}
+
 // judgeIncoming keeps a message of the other broker from replacing a change of this one. It returns
 // link.Replaced for one that nobody must get. After link.Conflict, repeatWinner must follow it.
 func (c linkConn) judgeIncoming(p *mqtt.Publish) link.Verdict {
@@ -251,7 +259,7 @@ func (c linkConn) judgeIncoming(p *mqtt.Publish) link.Verdict {
 	if !pe.isUnio {
 		box.record.NoteArrival()
 	} else if p.Properties.Has(mqtt.PropUser) && slices.ContainsFunc(p.Properties.User, hasWaited) {
-		box.record.NoteWaited()
+		box.record.NoteWaited(time.Now())
 	}
 	if !p.Retain || box.record.IsEmpty() {
 		return link.Accepted

@@ -10,7 +10,7 @@ import (
 // refused message is acknowledged like any other [MQTT-3.3.5-2 in 3.1.1].
 // [MQTT-2.2.1-5, MQTT-2.3.1-6, MQTT-3.3.4-1, MQTT-4.3.2-2, -5, MQTT-4.3.3-8]
 func (c *conn) addAck(bt *batch, p *mqtt.Publish, digest uint64, code mqtt.ReasonCode) {
-	if code.Failed() && p.QoS > 0 && c.isRemoteLink() {
+	if code.Failed() && c.isRemoteLink() {
 		c.noteRefusal(bt, p, code)
 	}
 	switch p.QoS {

@@ -178,6 +178,10 @@ func (c *conn) routePublish(bt *batch, p *mqtt.Publish, digest uint64) error {
 		c.refuseForNow(bt, p, digest, code, nil)
 	} else {
 		c.addAck(bt, p, digest, code)
+		isUnretained := bt.message.unstored || !bt.message.retain && bt.delay == delay.None
+		if p.Retain && isUnretained && c.isRemoteLink() {
+			c.reportUnretained(bt)
+		}
 	}
 	return nil
 }

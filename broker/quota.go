@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/uniomq/unio/broker/internal/link"
 	"github.com/uniomq/unio/broker/internal/mount"
 	"github.com/uniomq/unio/store"
 )
@@ -123,6 +124,10 @@ func (c *conn) overQuota(bt *batch) (lasts func() bool) {
 	}
 	if c.wantsReasons() {
 		bt.reasonString = err.Error()
+	}
+	// Queues empty by themselves, and retained messages do not. So a bridge must not wait for that.
+	if m.retain && c.isRemoteLink() && a.quota.Fits(Demand{Queued: d.Queued}) {
+		bt.reasonString = link.UnretainedReason + err.Error()
 	}
 	return c.sub.quotaRefuses(d)
 }

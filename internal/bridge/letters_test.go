@@ -115,6 +115,20 @@ func TestNewDeadLettersDisplaceTheOldest(t *testing.T) {
 	}
 }
 
+func TestOtherDeadLettersDoNotDisplaceARetainedValue(t *testing.T) {
+	t.Parallel()
+	edge, _, x := refusingHub(t, 1)
+	x.MaxQueuedMessages = 0
+	edge.configure(x)
+	edge.retain("s/door closed")
+	edge.awaitLetters(1, 0)
+	edge.readings(1, 0, part.MaxDeadLetters+5)
+	edge.awaitLetters(part.MaxDeadLetters, 6)
+	if page := edge.letters(0); page[0].Topic != "s/door" || string(page[1].Payload) != "00006" {
+		t.Errorf("the first letters are %+v", page[:2])
+	}
+}
+
 func TestARetryOverwritesNoNewerRetainedValue(t *testing.T) {
 	t.Parallel()
 	edge, hub, x := refusingHub(t, 1)

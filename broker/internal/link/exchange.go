@@ -13,7 +13,7 @@ const (
 	// A backlog brings at least one message for each round trip and ackTime.
 	ackTime = 200 * time.Millisecond
 	// The doubt ends after quietPongs answers to PINGREQ without a backlog between them, and after
-	// maxDoubt at the latest.
+	// maxDoubt at the latest. That begins anew with each message that is known to have waited.
 	quietPongs, maxDoubt = 3, time.Minute
 )
 
@@ -24,7 +24,7 @@ const (
 // change of this broker, and nothing marks their end.
 type exchange struct {
 	connection int
-	began      time.Time
+	began      time.Time // This is when maxDoubt has begun.
 	isInDoubt  bool
 	quiet      int       // So many answers to PINGREQ have come since the last sign of a backlog.
 	arrived    int       // So many messages have come since the last of them.
@@ -58,6 +58,23 @@ func (r *Record) Disconnected() {
 	for _, s := range [...]stage{direct, unread, unsynced} {
 		for c := r.oldest(s); c != nil; c = r.oldest(s) {
 			r.makeLacking(c)
+		}
+	}
+}
+
+// RepeatUnconfirmed has the changes that have left at QoS 0, and that the other broker may have
+// refused, sent again at QoS 1. Its answers then tell which of them it has.
+func (r *Record) RepeatUnconfirmed() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, s := range [...]stage{unread, queued} {
+		for e := r.byStage[s].Front(); e != nil && e.Value.(*Change).hasLeft; {
+			c := e.Value.(*Change)
+			e = e.Next()
+			if c.QoS == 0 {
+				c.QoS = 1
+				r.makeLacking(c)
+			}
 		}
 	}
 }
@@ -141,10 +158,10 @@ const (
 )
 
 // NoteWaited notes a message that the other broker says has waited, so it has a backlog.
-func (r *Record) NoteWaited() {
+func (r *Record) NoteWaited(now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.quiet = 0
+	r.quiet, r.began = 0, now
 }
 
 // NoteArrival notes a message of a broker that does not say that, so their rate must tell.

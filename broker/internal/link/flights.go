@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/uniomq/unio/internal/lib/backoff"
@@ -35,6 +36,10 @@ const (
 
 // OversizeReason is the reason string with which a Unio broker refuses a payload above its limit.
 const OversizeReason = "payload too large"
+
+// UnretainedReason begins the reason string with which a Unio broker refuses a message for a limit
+// of retained messages.
+const UnretainedReason = "it cannot be retained: "
 
 var errNoAck = errors.New("the remote broker does not acknowledge a message")
 
@@ -151,7 +156,7 @@ func (fs *Flights) Keeps(a *mqtt.Ack, now time.Time) bool {
 func IsFinalRefusal(code mqtt.ReasonCode, reason string) bool {
 	switch code {
 	case mqtt.QuotaExceeded:
-		return reason == OversizeReason
+		return reason == OversizeReason || strings.HasPrefix(reason, UnretainedReason)
 	case mqtt.PacketIdentifierInUse, mqtt.MessageRateTooHigh, mqtt.ServerBusy,
 		mqtt.ServerUnavailable, mqtt.UnspecifiedError, mqtt.ImplementationSpecificError:
 		return false

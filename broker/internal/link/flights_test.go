@@ -72,6 +72,8 @@ func TestRetriesDoubleInEachRoundTripIfTheOtherBrokerKeepsTheOrder(t *testing.T)
 func TestWhichRefusalsAreFinal(t *testing.T) {
 	oversize := puback(1, mqtt.QuotaExceeded)
 	oversize.Properties.ReasonString = []byte(OversizeReason)
+	unretained := puback(1, mqtt.QuotaExceeded)
+	unretained.Properties.ReasonString = []byte(UnretainedReason + "at most 5")
 	for name, c := range map[string]struct {
 		ack     *mqtt.Ack
 		after   time.Duration
@@ -79,6 +81,7 @@ func TestWhichRefusalsAreFinal(t *testing.T) {
 	}{
 		"not authorized":    {puback(1, mqtt.NotAuthorized), 0, true},
 		"quota":             {puback(1, mqtt.QuotaExceeded), time.Hour, false},
+		"not retained":      {unretained, 0, true},
 		"too large":         {oversize, 0, true},
 		"unclear, at first": {puback(1, mqtt.UnspecifiedError), time.Second, false},
 		"unclear, for long": {puback(1, mqtt.UnspecifiedError), unclearRefusalTime, true},

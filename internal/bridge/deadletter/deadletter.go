@@ -118,11 +118,15 @@ func (ls *Letters) Keep(r broker.Refusal, tx *store.Tx) (done func(error)) {
 }
 
 // displace stages the deletion of the oldest letters beyond the bounds. The newest one always
-// stays. mu is held.
+// stays. Retained messages go last, because the remote broker would lack their values for good, as
+// long as they are no more than half of the letters. mu is held.
 func (ls *Letters) displace(tx *store.Tx) {
 	for len(ls.index) > maxLetters || len(ls.index) > 1 && ls.bytes > maxBytes {
-		tx.Delete(table, keyOf(ls.mailbox, ls.index[0].id))
-		ls.bytes -= ls.index[0].size
+		older := ls.index[:len(ls.index)/2]
+		i := max(slices.IndexFunc(older, func(e entry) bool { return e.value == 0 }), 0)
+		tx.Delete(table, keyOf(ls.mailbox, ls.index[i].id))
+		ls.bytes -= ls.index[i].size
+		copy(ls.index[1:], ls.index[:i])
 		ls.index = ls.index[1:]
 		ls.dropped()
 	}
