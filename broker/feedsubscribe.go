@@ -97,6 +97,9 @@ func (found foundFeed) subscribe(
 	c *conn, bt *batch, requested mqtt.Subscription, id uint32,
 ) mqtt.ReasonCode {
 	if found.refusal != nil {
+		if event := bt.o.Events.Limited; event != nil { // Before 5.0, SUBACK cannot say why.
+			event(c.client, c.mountFilter(requested.Filter), found.refusal)
+		}
 		return refuseFeed(c, bt, found.refusal)
 	}
 	feed := found.feed

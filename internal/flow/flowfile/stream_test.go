@@ -13,9 +13,10 @@ func TestStreamsAndQueuesGetTheirDefaults(t *testing.T) {
 	const text = "\ufeff[stream.\"a.b\"]\r\nfilters = ['a/#']\r\nkeep = 5\r\nmax_bytes = 2000000\r\n" +
 		"[queue.q]\r\nfilter = 'jobs/#'\r\nmax_age = '2w'\r\n"
 	logs, err := flowfile.ParseLogs("f", []byte(text))
-	const want = "{map[a.b:{[a/#]  2000000 5 10000 1 refuse}] " +
-		"map[q:{jobs/# 2w 1000000 1G 10 false}]}"
-	if got := fmt.Sprint(logs); err != nil || got != want {
+	q := logs.Queues["q"]
+	want := fmt.Sprintf("{map[a.b:{[a/#]  2000000 5 10000 1 refuse}] "+
+		"map[q:{jobs/# 2w 1000000 1G 10 %p}]}", q.RefuseQoS0)
+	if got := fmt.Sprint(logs); err != nil || got != want || q.AcceptsQoS0() {
 		t.Errorf("got %s, %v", got, err)
 	}
 	if _, err := flowfile.Parse("f", []byte(text), nil); err != nil {

@@ -1,6 +1,7 @@
 package reason
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"strconv"
@@ -157,7 +158,7 @@ var goodbye = Reason{
 func (f *Finder) OfLimit(err error) *Reason {
 	r := &Reason{Event: Limited, Cause: "subscribe"}
 	f.explain(r, err, "")
-	r.Code = mqtt.QuotaExceeded
+	r.Code = cmp.Or(r.Code, mqtt.QuotaExceeded)
 	return r
 }
 

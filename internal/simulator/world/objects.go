@@ -51,7 +51,7 @@ func (o *object) definition() keys {
 	case plan.Flow:
 		return o.flowDefinition()
 	case plan.Queue:
-		d["filter"] = o.Filter
+		d["filter"], d["refuse_qos0"] = o.Filter, false // Some clients take a glance at it.
 	case plan.Stream:
 		d["filters"] = []string{o.Filter}
 	}

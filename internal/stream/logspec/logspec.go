@@ -32,8 +32,11 @@ type QueueDefinition struct {
 	MaxMessages int         `toml:"max_messages,omitzero" json:"max_messages,omitempty" doc:"1,000,000 by default"`
 	MaxBytes    amount.Size `toml:"max_bytes,omitempty" json:"max_bytes,omitempty" doc:"at least 1M; 1G by default"`
 	MaxAttempts int         `toml:"max_attempts,omitzero" json:"max_attempts,omitempty" doc:"deliveries before a message becomes a dead letter; 10 by default"`
-	RefuseQoS0  bool        `toml:"refuse_qos0,omitempty" json:"refuse_qos0,omitempty" doc:"refuses members at QoS 0, which cannot confirm their messages"`
+	RefuseQoS0  *bool       `toml:"refuse_qos0,omitempty" json:"refuse_qos0,omitempty" doc:"refuses members at QoS 0, which cannot confirm their messages; true by default"`
 }
+
+// AcceptsQoS0 reports whether members may subscribe at QoS 0.
+func (d *QueueDefinition) AcceptsQoS0() bool { return d.RefuseQoS0 != nil && !*d.RefuseQoS0 }
 
 // The values of store_full.
 const (
@@ -125,6 +128,7 @@ func (d *QueueDefinition) Complete() []*KeyError {
 	d.MaxBytes = cmp.Or(d.MaxBytes, defaultLogSize)
 	d.MaxMessages = cmp.Or(d.MaxMessages, defaultQueueMessages)
 	d.MaxAttempts = cmp.Or(d.MaxAttempts, defaultAttempts)
+	d.RefuseQoS0 = cmp.Or(d.RefuseQoS0, new(true))
 	wrong.add("filter", checkLogFilter(d.Filter))
 	wrong.checkRetention(d.MaxAge, d.MaxBytes)
 	wrong.checkRange("max_messages", d.MaxMessages, maxQueueMessages)

@@ -120,7 +120,7 @@ func (d *dispatcher) pull(ctx context.Context, p pull) (loans, error) {
 	}
 	select {
 	case messages := <-w.answer:
-		return loans{Epoch: d.epoch, Messages: messages}, nil
+		return loans{Epoch: d.epoch, Messages: messages, Filter: d.queue.Filters[0]}, nil
 	case <-d.ended:
 		return loans{}, errNotOpen
 	case <-ctx.Done():

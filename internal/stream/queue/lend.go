@@ -2,6 +2,7 @@ package queue
 
 import (
 	"math"
+	"strings"
 	"time"
 
 	"github.com/uniomq/unio/internal/lib/sizes"
@@ -125,8 +126,7 @@ func (d *dispatcher) offer(p *page, stored store.Delivery, e *entry) {
 	case d.isTooOld(stored.Message) || d.hasExpired(m):
 		d.counts.expired.Add(1)
 		d.finish(stored.Ordinal, e)
-	case !d.queue.Takes(m.Topic):
-		// The members have asked for the rights to the current filter only.
+	case !d.isForMembers(m.Topic):
 		d.giveUp(stored.Ordinal, e, "its topic does not match the filter of the queue")
 	default:
 		d.detach(stored.Ordinal, e)
@@ -138,6 +138,13 @@ func (d *dispatcher) offer(p *page, stored store.Delivery, e *entry) {
 		p.messages = append(p.messages, lend(stored.Ordinal, m))
 		p.bytes += m.Size()
 	}
+}
+
+// isForMembers reports whether members may get a topic, which may be from an earlier filter. The
+// broker gives nobody one that begins with $ unless a filter asks for that.
+func (d *dispatcher) isForMembers(name string) bool {
+	own, isInside := strings.CutPrefix(name, d.queue.Mount)
+	return d.queue.Takes(name) || isInside && own != "" && own[0] != '$'
 }
 
 func (d *dispatcher) isTooOld(m *store.Message) bool {

@@ -80,9 +80,9 @@ func (s source) awaitedFeed(name, filter string) *broker.Feed {
 
 func (s source) feed(q *catalog.Queue, filter string, r broker.FeedRequest) (*broker.Feed, error) {
 	client, confirms := r.Client.ID, r.QoS > 0
-	if q.Definition.RefuseQoS0 && !confirms {
-		return nil, fmt.Errorf("the queue %s needs members that acknowledge: subscribe at QoS 1: %w",
-			q.Name, mqtt.TopicFilterInvalid)
+	if !confirms && !q.Definition.AcceptsQoS0() {
+		return nil, fmt.Errorf("the queue %s needs members that acknowledge, or it would lose the "+
+			"jobs that they do not finish: subscribe at QoS 1: %w", q.Name, mqtt.TopicFilterInvalid)
 	}
 	open := func(context.Context, []byte) (broker.FeedReader, error) {
 		m, err := s.join(q, client)
@@ -113,7 +113,7 @@ var errChanged = errors.New("the queue was changed or deleted")
 func (m *member) isCurrent() bool {
 	now := m.reporter.queues.catalog.Queue(m.queue.Tenant, m.queue.Name)
 	return now != nil && now.Generation == m.queue.Generation &&
-		slices.Equal(now.Filters, m.queue.Filters) && (m.confirms || !now.Definition.RefuseQoS0)
+		slices.Equal(now.Filters, m.queue.Filters) && (m.confirms || now.Definition.AcceptsQoS0())
 }
 
 // Next implements broker.FeedReader. After an error the broker closes the member, so messages whose
@@ -133,14 +133,14 @@ func (m *member) Next(ctx context.Context, limit int) (broker.FeedPage, error) {
 	if err != nil {
 		return broker.FeedPage{}, err
 	}
+	if got.Filter != "" && got.Filter != m.queue.Filters[0] { // One of the nodes is behind.
+		return broker.FeedPage{}, errChanged
+	}
 	m.start.spend(len(got.Messages))
 	messages := make([]*store.Message, len(got.Messages))
 	ordinals := make([]uint64, len(got.Messages))
 	for i := range got.Messages {
 		messages[i], ordinals[i] = got.Messages[i].message(), got.Messages[i].Ordinal
-		if !m.queue.Takes(messages[i].Topic) { // The owner has a newer filter than this node.
-			return broker.FeedPage{}, errChanged
-		}
 	}
 	epoch := got.Epoch
 	done := func(index int, err error) {

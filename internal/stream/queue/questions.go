@@ -40,6 +40,8 @@ type loans struct {
 	// ignores the outcomes of another one's loans.
 	Epoch    uint64        `json:"epoch"`
 	Messages []lentMessage `json:"messages"`
+	// Filter is that of the queue, as the owner has it. It is empty before level 8.
+	Filter string `json:"filter,omitempty"`
 }
 
 // lentMessage is a store.Message that survives as JSON, with its ordinal.

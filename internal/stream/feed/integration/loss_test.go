@@ -153,12 +153,13 @@ func TestABadJobBuriesNoGoodOnes(t *testing.T) {
 
 func TestALookAtAQueueTakesFewJobs(t *testing.T) {
 	t.Parallel()
-	s := startSite(t, work+"[queue.safe]\nfilter = 'jobs/#'\nrefuse_qos0 = true\n")
+	s := startSite(t, work+"refuse_qos0 = false\n[queue.safe]\nfilter = 'jobs/#'\n")
 	publishNumbers(t, s.connect(clean("publisher")), "jobs/a", 1, 1000)
 	look := s.connect(clean("look"))
 	if code, _ := look.TrySubscribe("$queue/safe", 0); code != mqtt.TopicFilterInvalid {
-		t.Errorf("a queue with refuse_qos0 answers %v", code)
+		t.Errorf("a queue with the defaults answers %v", code)
 	}
+	s.expectProblem("subscribe at QoS 1")
 	look.Subscribe("$queue/work", 0)
 	look.Message()
 	s.check(look.Close())
@@ -201,7 +202,7 @@ func TestTheFullQueueOfATenantRefusesOnlyThatTenant(t *testing.T) {
 
 func TestTheNamesOfPublishersCountInAQueue(t *testing.T) {
 	t.Parallel()
-	s := startSite(t, work+"max_bytes = '1M'\n")
+	s := startSite(t, work+"max_bytes = '1M'\nrefuse_qos0 = false\n")
 	c := s.connect(clean(strings.Repeat("x", 50_000)))
 	publishNumbers(t, c, "jobs/a", 1, 20)
 	before := s.awaitQueue("work", func(q queueStatus) bool { return q.Full })

@@ -57,7 +57,7 @@ func (s *site) worker(p mqtt.Connect, window uint16, filter string) *servertest.
 
 func TestAQueueKeepsMessagesUntilAMemberAcknowledgesThem(t *testing.T) {
 	t.Parallel()
-	s := startSite(t, work)
+	s := startSite(t, work+"refuse_qos0 = false\n")
 	publishNumbers(t, s.connect(clean("publisher")), "jobs/a", 1, 500)
 	first := s.worker(stored("first"), 5, "$queue/work")
 	expectNumbers(t, first, "jobs/a", 1, 100)
@@ -142,6 +142,20 @@ func TestMessagesThatFailBecomeDeadLetters(t *testing.T) {
 		userProperty(p, "letter") != "of the publisher" {
 		t.Errorf("the properties have become %q", p.Properties.User)
 	}
+	s.awaitQueue("work", func(q queueStatus) bool { return isEmpty(q) && q.DeadLetters == 0 })
+}
+
+func TestMembersGetTheJobsOfAnEarlierFilter(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, "")
+	publisher := s.connect(clean("publisher"))
+	for _, name := range []string{"old", "new"} {
+		s.do("PUT /queues/work", map[string]string{"filter": name + "/#"}, nil)
+		publishNumbers(t, publisher, name+"/a", 1, 3)
+	}
+	c := s.worker(clean("worker"), 1, "$share/work/new/#")
+	expectNumbers(t, c, "old/a", 1, 3)
+	expectNumbers(t, c, "new/a", 1, 3)
 	s.awaitQueue("work", func(q queueStatus) bool { return isEmpty(q) && q.DeadLetters == 0 })
 }
 

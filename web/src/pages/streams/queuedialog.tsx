@@ -19,7 +19,7 @@ type Props = { tenant?: string; old?: Queue; taken?: readonly string[]; close: (
 export function QueueDialog({ tenant, old, taken = [], close }: Props) {
   const refresh = useRefresh('queues')
   const [name, setName] = useState(old?.name ?? '')
-  const [definition, setDefinition] = useState<Definition>(old?.definition ?? { filter: '', refuse_qos0: true })
+  const [definition, setDefinition] = useState<Definition>(old?.definition ?? { filter: '' })
   const change = (to: Partial<Definition>) => setDefinition({ ...definition, ...to })
   const request = { ...named(name, tenant), body: definition }
   const save = useMutation({
@@ -67,7 +67,7 @@ export function QueueDialog({ tenant, old, taken = [], close }: Props) {
       </div>
       <Check
         label="Refuse members at QoS 0, which cannot confirm their messages"
-        checked={definition.refuse_qos0 ?? false}
+        checked={definition.refuse_qos0 ?? true}
         onChange={(refuse_qos0) => change({ refuse_qos0 })}
       />
       {old && (
