@@ -217,7 +217,7 @@ func (o *Operations) flapping(connects, disconnects eventGroups) []Finding {
 func mostFrequentEnds(disconnects eventGroups) eventGroups {
 	all := eventGroups{}
 	for group, events := range disconnects {
-		if slices.Contains(endsWithBroker, group.cause) {
+		if slices.Contains(blamelessEnds, group.cause) {
 			continue
 		}
 		group.cause = ""
@@ -229,13 +229,15 @@ func mostFrequentEnds(disconnects eventGroups) eventGroups {
 	return all
 }
 
-// endsWithBroker are the causes of disconnects that say nothing about the client.
-var endsWithBroker = []string{reason.Shutdown.Cause, reason.Crash.Cause}
+// blamelessEnds are the causes of disconnects that show no trouble of the client: the broker has
+// ended, or the client has sent DISCONNECT, as a device does that wakes up only to report.
+var blamelessEnds = []string{
+	reason.Shutdown.Cause, reason.Crash.Cause, reason.Word(broker.EndDisconnect),
+}
 
-// keepsReconnecting reports whether a client has too many connections. Those that ended with the
-// broker do not count.
+// keepsReconnecting reports whether a client has too many connections without a blameless end.
 func keepsReconnecting(group eventGroup, connects int, disconnects eventGroups) bool {
-	for _, cause := range endsWithBroker {
+	for _, cause := range blamelessEnds {
 		group.cause = cause
 		connects -= len(disconnects[group])
 	}

@@ -34,7 +34,9 @@ func TestTwoDevicesNeedEvidence(t *testing.T) {
 func TestRestartsOfTheBrokerMakeNoClientFlap(t *testing.T) {
 	t.Parallel()
 	connects := slices.Repeat([]timeline.Event{{Client: "sensor"}}, flapping)
-	for cause, want := range map[string]bool{"shutdown": false, "crash": false, "closed": true} {
+	for cause, want := range map[string]bool{
+		"shutdown": false, "crash": false, "disconnect": false, "closed": true,
+	} {
 		disconnects := eventGroups{{client: "sensor", cause: cause}: connects[1:]}
 		got := keepsReconnecting(eventGroup{client: "sensor"}, len(connects), disconnects)
 		if got != want {

@@ -4,8 +4,12 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/lib/clip"
 	"github.com/uniomq/unio/internal/observe/eventlog/roster"
@@ -27,7 +31,23 @@ func (l *clients) attendancesHere(
 		elsewhere = l.listedElsewhere(ctx)
 	}
 	connections := int(l.Broker.Stats().Connections)
-	return l.EventLog.Roster.Attendances(q.Tenants, connections, elsewhere.keys), nil
+	all := l.EventLog.Roster.Attendances(q.Tenants, connections, elsewhere.keys)
+	for _, a := range all {
+		a.Missing = slices.DeleteFunc(a.Missing, l.isOfRemovedUser)
+	}
+	return all, nil
+}
+
+// isOfRemovedUser reports whether the listener of a client would refuse its user with any password.
+func (l *clients) isOfRemovedUser(c roster.MissingClient) bool {
+	isItsListener := func(at config.Listener) bool { return at.Name() == c.Listener }
+	if c.User == "" || !slices.ContainsFunc(l.Config().Listeners, isItsListener) {
+		return false
+	}
+	d, _ := l.Access.Authenticator.Foresee(
+		&broker.Client{Username: c.User, HasUsername: true, Listener: c.Listener})
+	mayHaveCertificate := func(said auth.Said) bool { return said.Backend == auth.TransportName }
+	return d != nil && !d.Allowed && !slices.ContainsFunc(d.Said, mayHaveCertificate)
 }
 
 // missingClients returns a finding for each group of clients that have left together.
@@ -90,6 +110,10 @@ func findingOfOutage(outage *roster.Outage) Finding {
 	cause, _ := mostFrequent(clients, func(c *roster.MissingClient) string { return c.Cause })
 	text := fmt.Sprintf("%d clients left at about the same time, and have not returned; most "+
 		"frequent cause: %s", len(clients), reason.Plain(reason.Disconnected, cause))
+	if outage.Cause == reason.Shutdown.Cause {
+		text = fmt.Sprintf("%d clients were connected when the broker stopped, and have not "+
+			"returned: check what has changed in its configuration", len(clients))
+	}
 	if shared := sharedBy(outage); len(shared) > 0 {
 		text += ". What they share: " + strings.Join(shared, ", ")
 	}

@@ -42,7 +42,8 @@ type Event struct {
 	Limit  string          `json:"limit,omitempty"`
 	Code   mqtt.ReasonCode `json:"code,omitempty"`
 
-	// KeepAlive is the client's keep alive in seconds. Only a keep alive timeout has it.
+	// KeepAlive is the client's keep alive in seconds. Only a keep alive timeout and the
+	// end at a shutdown have it.
 	KeepAlive uint16 `json:"keep_alive,omitempty"`
 
 	// ForTenant is set for a refusal that names a tenant. It does not leave its node.
@@ -54,6 +55,9 @@ var causeKeepAlive = reason.Word(broker.EndKeepAlive)
 // LastSeen returns when the client of a disconnect was last heard. The broker gives up on a silent
 // client only after one and a half times its keep alive.
 func (e *Event) LastSeen() time.Time {
+	if e.Cause != causeKeepAlive {
+		return e.Time
+	}
 	return e.Time.Add(-time.Duration(e.KeepAlive) * time.Second * 3 / 2)
 }
 
@@ -226,7 +230,7 @@ func (e *entry) event() Event {
 		Tenant: e.who.tenant, Cause: e.why.Cause, By: e.why.By, Reason: e.why.Text,
 		Option: e.why.Option, Limit: e.why.Limit, Code: e.why.Code,
 	}
-	if e.why.Cause == causeKeepAlive {
+	if e.why.Cause == causeKeepAlive || e.why.Cause == reason.Shutdown.Cause {
 		event.KeepAlive = e.who.keepAlive
 	}
 	if e.who.tenant != "" {

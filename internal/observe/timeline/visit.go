@@ -77,12 +77,12 @@ func (v *Visit) User() string { return v.who.user }
 
 // LastSeen returns that of Event.
 func (v *Visit) LastSeen() time.Time {
-	e := Event{Time: v.Time()}
-	if v.Cause() == causeKeepAlive {
-		e.KeepAlive = v.who.keepAlive
-	}
+	e := Event{Time: v.Time(), Cause: v.Cause(), KeepAlive: v.who.keepAlive}
 	return e.LastSeen()
 }
+
+// KeepAlive returns the client's keep alive, or 0 if that is not known.
+func (v *Visit) KeepAlive() time.Duration { return time.Duration(v.who.keepAlive) * time.Second }
 
 // Tenant returns that of Event.
 func (v *Visit) Tenant() string { return v.who.tenant }

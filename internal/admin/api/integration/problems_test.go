@@ -95,18 +95,26 @@ func TestAQueueIsNamedHalfwayToLosingMessages(t *testing.T) {
 	d.awaitProblem("slow", "warning", "loses a message for each new one")
 }
 
+func (d *desk) loseConnections(id string, n int) {
+	d.t.Helper()
+	for range n {
+		d.connectClean(id).Close()
+		testenv.Until(d.t, "it has left", func() bool { return len(d.listed("id", id)) == 0 })
+	}
+}
+
 func TestEqualIDsBelowSeveralMountPointsDoNotFlapTogether(t *testing.T) {
 	t.Parallel()
 	d := startWith(t, servertest.OnSockets(t, "plain", "a", "b"), nil, func(c *config.Config) {
 		c.Listeners[1].MountPoint, c.Listeners[2].MountPoint = "a/", "b/"
 	})
 	for _, address := range slices.Repeat(d.Addrs()[:3], 2) {
-		servertest.MustConnect(t, address, mqtt.Connect{Version: mqtt.V5, ClientID: "steady"}).
-			Send(&mqtt.Disconnect{})
+		servertest.MustConnect(t, address, mqtt.Connect{Version: mqtt.V5, ClientID: "steady"}).Close()
 	}
 	for range 5 {
-		d.comeAndGo("restless")
+		d.comeAndGo("sleepy")
 	}
+	d.loseConnections("restless", 5)
 	d.awaitProblem("flapping", "warning", "5 connections")
 	if found := d.problems("flapping"); len(found) != 1 || found[0].Client != "restless" {
 		t.Errorf("the problems are %+v", found)
@@ -116,12 +124,9 @@ func TestEqualIDsBelowSeveralMountPointsDoNotFlapTogether(t *testing.T) {
 func TestFlappingNamesTheMostFrequentCause(t *testing.T) {
 	t.Parallel()
 	d := start(t, nil)
-	for range 4 {
-		d.connectClean("restless").Close()
-		testenv.Until(t, "it has left", func() bool { return len(d.listed("id", "restless")) == 0 })
-	}
+	d.loseConnections("restless", 5)
 	d.comeAndGo("restless")
-	d.awaitProblem("flapping", "warning", "5 connections in 10 minutes; most frequent cause: "+
+	d.awaitProblem("flapping", "warning", "6 connections in 10 minutes; most frequent cause: "+
 		"the client closed the connection without DISCONNECT")
 }
 

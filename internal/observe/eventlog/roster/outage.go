@@ -16,6 +16,8 @@ const (
 	// A client is missing from awayAtLeast after its disconnect until awayAtMost.
 	awayAtLeast = 10 * time.Second
 	awayAtMost  = 24 * time.Hour
+	// After a restart, a client has its keep alive and restartGrace to return.
+	restartGrace = 30 * time.Second
 	// sameTime is by how much the last signs of life may differ in one outage.
 	sameTime = time.Minute
 	// fewest is how many clients an outage has at least.
@@ -27,7 +29,7 @@ const (
 // CauseLost stands for all causes that a failure of the power or of the network can have.
 const CauseLost = "lost"
 
-// outageCauses has the Outage.Cause for each cause of a disconnect that nobody has intended.
+// outageCauses has the Outage.Cause for each cause after which a client is expected back.
 var outageCauses = map[string]string{
 	reason.Word(broker.EndClosed):        CauseLost,
 	reason.Word(broker.EndFailed):        CauseLost,
@@ -38,6 +40,7 @@ var outageCauses = map[string]string{
 	reason.Word(broker.EndExpired):       reason.Word(broker.EndExpired),
 	reason.Word(broker.EndBusy):          reason.Word(broker.EndBusy),
 	reason.Word(broker.EndFault):         reason.Word(broker.EndFault),
+	reason.Shutdown.Cause:                reason.Shutdown.Cause,
 }
 
 // An Outage has many clients of one tenant that have left together for one cause, and stay away.
@@ -79,9 +82,14 @@ type openOutages struct {
 
 type outageKind struct{ tenant, cause string }
 
-// isMissing reports whether a client has left against its will, and is overdue.
-func (c *record) isMissing(now time.Time) bool {
+// isMissing reports whether a client has left against its will, and is overdue. started is when
+// this broker has begun to serve.
+func (c *record) isMissing(now, started time.Time) bool {
 	if c.IsConnect() || c.oneTime || c.elsewhere || outageCauses[c.Cause()] == "" {
+		return false
+	}
+	sinceStart := min(now.Sub(started), now.Sub(c.Time()))
+	if c.Cause() == reason.Shutdown.Cause && sinceStart < c.KeepAlive()+restartGrace {
 		return false
 	}
 	away, patience := now.Sub(c.Time()), time.Duration(c.patience)*time.Second
@@ -109,7 +117,7 @@ func (r *Roster) TenantsWithMissing() []string {
 	r.update()
 	now, tenants := time.Now(), map[string]bool{}
 	for _, c := range r.clients {
-		if c.isMissing(now) {
+		if c.isMissing(now, r.started) {
 			tenants[c.Tenant()] = true
 		}
 	}
@@ -141,7 +149,7 @@ func (r *Roster) Attendances(
 		case c.IsConnect():
 			a.Connected++
 		case !c.oneTime && c.patience != endless && !c.elsewhere && !elsewhere[c.key()]:
-			a.addAbsent(c, now)
+			a.addAbsent(c, c.isMissing(now, r.started))
 		}
 	}
 	for _, a := range all {
@@ -150,9 +158,9 @@ func (r *Roster) Attendances(
 	return all
 }
 
-func (a *Attendance) addAbsent(c *record, now time.Time) {
+func (a *Attendance) addAbsent(c *record, isMissing bool) {
 	a.LeftAt = append(a.LeftAt, c.Time())
-	if c.isMissing(now) {
+	if isMissing {
 		e := c.Event()
 		a.Missing = append(a.Missing, MissingClient{
 			LastSeen: c.LastSeen(), LeftAt: c.Time(), Cause: e.Cause,

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -101,6 +102,27 @@ func TestAnOutageBeginsAfterAWhileAndEndsWithTheReturn(t *testing.T) {
 		r.Connected(device(47))
 		if atOnce != 0 || later != 50 || few != 4 || r.missing() != 0 {
 			t.Errorf("%d, %d, %d and %d are missing", atOnce, later, few, r.missing())
+		}
+	})
+}
+
+func TestClientsThatDoNotReturnAfterARestartAreMissing(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		before := fleet(t, 20)
+		before.leave(0, 20, mqtt.ServerShuttingDown)
+		saved := before.Absent()
+		<-time.After(time.Hour)
+		r := start(t, newConfig(t))
+		r.Restore(saved, 0)
+		r.Resume(0, &reason.Shutdown, time.Time{})
+		r.Connected(device(0))
+		r.Connected(client("device-1x")) // It has another id at each start.
+		<-time.After(time.Minute + restartGrace - time.Second)
+		early := r.missing()
+		<-time.After(time.Second)
+		if early != 0 || r.missing() != 18 {
+			t.Errorf("%d are missing at first, and then %d", early, r.missing())
 		}
 	})
 }

@@ -69,7 +69,9 @@ func (r *Roster) followSuccession(c *record) {
 		if !r.succeedLost(c) {
 			s.arrivals[s.next], s.next = c, (s.next+1)%maxArrivals
 		}
-	case !c.oneTime && (outageCauses[c.Cause()] == CauseLost || c.Cause() == reason.Crash.Cause):
+	case c.oneTime:
+	case outageCauses[c.Cause()] == CauseLost, c.Cause() == reason.Crash.Cause,
+		c.Cause() == reason.Shutdown.Cause:
 		r.findSuccessor(c)
 	}
 }

@@ -37,8 +37,9 @@ type Roster struct {
 
 	mu      sync.Mutex
 	clients map[hash]*record
-	read    uint64 // The timeline was read up to this Seq.
-	resumed bool   // Until then, the timeline has only events of earlier runs.
+	read    uint64    // The timeline was read up to this Seq.
+	resumed bool      // Until then, the timeline has only events of earlier runs.
+	started time.Time // This is when it has resumed.
 	// ranked caches the result of Clients. It is nil after a change.
 	ranked   []*Client
 	rankedAt time.Time

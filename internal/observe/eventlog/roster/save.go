@@ -113,9 +113,11 @@ func (r *Roster) Resume(lastRun uint64, why *reason.Reason, at time.Time) {
 			}
 			r.followSuccession(end)
 			r.put(end)
+		} else if c.Cause() == reason.Shutdown.Cause && c.patience != endless {
+			r.followSuccession(c)
 		}
 	}
-	r.resumed = true
+	r.resumed, r.started = true, time.Now()
 }
 
 // Save passes the unsaved changes to write, the oldest first, and returns its error. After an
