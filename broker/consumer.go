@@ -41,6 +41,9 @@ type Consumer struct {
 	mailbox   mailbox
 	cursor    atomic.Uint64 // ordinal of the newest delivery that Next has returned
 	unsettled atomic.Int64  // how many deliveries up to that one no Unit has settled
+	spilled   atomic.Int64  // So many are on their way from memory to the store.
+	// hasReadMemory says that Next has returned a delivery from memory. mu guards it.
+	hasReadMemory bool
 	*unstored
 }
 
@@ -51,6 +54,9 @@ type unstored struct {
 	mu     sync.Mutex
 	memory fifo.Queue[store.Delivery]
 	bytes  int64 // of these messages
+	// While isSpilling, they wait for Spill. lastSpilled is at least the newest ordinal of that.
+	isSpilling  bool
+	lastSpilled uint64
 }
 
 var _ target = (*Consumer)(nil)
@@ -100,8 +106,8 @@ func (c *Consumer) Next(dst []store.Delivery) []store.Delivery {
 			c.cursor.Store(dst[len(dst)-1].Ordinal)
 		}
 	}
-	for len(dst) < cap(dst) && c.memory.Len() > 0 {
-		dst = append(dst, c.pop())
+	for len(dst) < cap(dst) && c.memory.Len() > 0 && !c.isSpilling {
+		dst, c.hasReadMemory = append(dst, c.pop()), true
 	}
 	return dst
 }
@@ -132,7 +138,7 @@ func (c *Consumer) Waiting() int {
 	defer c.mu.Unlock()
 	read := max(c.cursor.Load(), c.mailbox.taken.Load())
 	unread := max(c.mailbox.newest.Load(), read) - read
-	return int(unread) + int(c.unsettled.Load()) + c.memory.Len()
+	return int(unread) + int(c.unsettled.Load()+c.spilled.Load()) + c.memory.Len()
 }
 
 // Close ends the Consumer. If its mailbox is stored, it goes on to get messages, for the next

@@ -228,13 +228,14 @@ func TestMessagesStayInTheQueueWhileTheLettersAreFull(t *testing.T) {
 	})
 }
 
-func TestMessagesInMemoryOutliveAReloadOrAreCounted(t *testing.T) {
-	script(t, "", failing("", plain), func(s *scripted) {
+func TestMessagesInMemoryOutliveAReload(t *testing.T) {
+	const staysInMemory = "max_queued_messages = 1000\n"
+	script(t, staysInMemory, failing("", plain), func(s *scripted) {
 		want := slices.Concat(s.publish(0, "k", 10), s.publish(1, "l", 270), s.publish(0, "m", 10),
 			s.publish(1, "o", 5), s.publish(0, "p", 5))
 		s.after(time.Second, Failing, 300, 0)
-		s.load("workers = 3")
-		s.load("workers = 2")
+		s.load(staysInMemory + "workers = 3")
+		s.load(staysInMemory + "workers = 2")
 		want = append(want, s.publish(0, "n", 3)...)
 		s.after(time.Second, Failing, 303, 0)
 		s.mend()
@@ -244,10 +245,10 @@ func TestMessagesInMemoryOutliveAReloadOrAreCounted(t *testing.T) {
 		s.publish(0, "m", 300)
 		s.publish(1, "m", 400)
 		s.load("name = 'other'")
-		if log := s.log.String(); !strings.Contains(log, "with its 400 queued messages") {
+		if log := s.log.String(); !strings.Contains(log, "with its 700 queued messages") {
 			t.Error(log)
 		}
-		if n := s.b.Stats().Dropped[broker.DropQueueFull]; n != 300 {
+		if n := s.b.Stats().Dropped[broker.DropQueueFull]; n != 0 {
 			t.Errorf("%d are counted", n)
 		}
 	})

@@ -107,7 +107,7 @@ func (s *executor) newRunning(name string, from *source, d *Definition) *running
 // only the results of the stage.
 func (f *running) addRunner(a *flowfile.Action, getsMessages bool) *runner {
 	r := &runner{f: f, a: a, id: mailboxIDs + f.name + "/" + a.Name}
-	r.crashKeys = f.crashKeysOf(a)
+	r.failed, r.crashKeys = make(chan struct{}, 1), f.crashKeysOf(a)
 	r.retries = f.retryTopic(a.Name)
 	r.status.oldest = make([]atomic.Int64, a.Workers)
 	r.status.enter(Elsewhere)
@@ -155,7 +155,11 @@ func (f *running) end(after *running) {
 		return
 	}
 	end := func(id string, stop func()) {
-		if stop(); !after.keeps(id) || after.problem != nil {
+		stop()
+		if !after.keeps(id) || after.problem != nil {
+			if after.keeps(id) || f.definition == nil { // Otherwise the queue is deleted.
+				f.s.mailboxes.keepUnsent(id)
+			}
 			f.s.mailboxes.closeMailbox(id)
 		}
 		switch {

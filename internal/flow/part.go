@@ -303,6 +303,7 @@ func (s *Flows) Close(context.Context) error {
 	}
 	ending.Wait()
 	for id := range now.runners {
+		s.mailboxes.keepUnsent(id)
 		s.mailboxes.closeMailbox(id)
 	}
 	now.file.Close()

@@ -159,11 +159,14 @@ func TestNotificationsOfOtherFlows(t *testing.T) {
 
 	s, got = notified(t, flow.Keys{"format": "ntfy"}, "/a",
 		"SELECT topic AS key, payload AS state, 1000 AS last_seen FROM 't'", flow.Keys{}, accept)
-	for _, state := range []string{"silent", "back", "other"} {
+	for state, want := range map[string]string{
+		"silent": "/a 4 Silent: t\nLast message: 1970-01-01 00:00:01 UTC",
+		"back":   "/a  Back: t sends again.",
+		"other":  `/a  {"key":"t","state":"other","last_seen":1000}`,
+	} {
 		s.publish("t", state)
+		expect(t, got, want)
 	}
-	expect(t, got, "/a 4 Silent: t\nLast message: 1970-01-01 00:00:01 UTC",
-		"/a  Back: t sends again.", `/a  {"key":"t","state":"other","last_seen":1000}`)
 }
 
 func TestARefusedNotificationIsKeptAndShownWithoutItsSecret(t *testing.T) {

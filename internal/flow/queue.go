@@ -129,6 +129,9 @@ func keepRunning(here context.Context, once func(context.Context) error, w watch
 		if here.Err() != nil {
 			return
 		}
+		if errors.Is(err, errSpill) {
+			continue
+		}
 		if errors.Is(err, mqtt.UseAnotherServer) { // The session has moved, and here ends soon.
 			w.leftHere()
 		} else {

@@ -1,7 +1,6 @@
 package flow
 
 import (
-	"context"
 	"maps"
 	"slices"
 	"strings"
@@ -20,9 +19,10 @@ func (s *mailboxes) retire(id string, isWholeFlow bool) {
 	}
 }
 
-// EffectsOf returns the queues that a reload with a configuration would retire.
+// EffectsOf returns the queues that a reload with a configuration would retire. It asks
+// countUnusable about each flow whose statement or mode would change.
 func (s *Flows) EffectsOf(
-	_ context.Context, cfg *config.Config,
+	cfg *config.Config, countUnusable func(Edit) int64,
 ) (all []retired.Effect, _ error) {
 	next, err := load(cfg.FlowFile, s.o.Network)
 	if err != nil {
@@ -31,14 +31,27 @@ func (s *Flows) EffectsOf(
 	defer next.Close()
 	flows := s.current.Load().flows
 	for _, name := range slices.Sorted(maps.Keys(flows)) {
-		if f := flows[name]; f.definition == nil && f.problem == nil {
-			all = append(all, retired.Effect{
-				Owner:   retired.Owner{Kind: retired.Flow, Name: name},
-				Retires: lostMailboxes(f, next.Flows[name]),
-			})
+		f, edited := flows[name], next.Flows[name]
+		if f.definition != nil || f.problem != nil {
+			continue
 		}
+		effect := retired.Effect{
+			Owner: retired.Owner{Kind: retired.Flow, Name: name}, Retires: lostMailboxes(f, edited),
+		}
+		if edited != nil && editOf(name, edited) != editOf(name, f.Flow) {
+			effect.Unusable = countUnusable(editOf(name, edited))
+		}
+		all = append(all, effect)
 	}
 	return all, nil
+}
+
+func editOf(name string, f *flowfile.Flow) Edit {
+	e := Edit{Flow: name, SQL: f.SQL, Profile: f.Statement.Profile().String()}
+	if f.Mode != nil {
+		e.Mode = f.Mode.Keys
+	}
+	return e
 }
 
 // lostMailboxes returns the ids of those mailboxes of a flow that another definition, which may be

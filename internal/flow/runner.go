@@ -33,9 +33,10 @@ type runner struct {
 	status  status
 	streak  streak
 	stop    func()
-	edited  int64    // see lastEdit
-	births  *births  // nil: the action does not decode Sparkplug
-	standby *standby // nil without births, or without a cluster
+	failed  chan struct{} // It gets a value when an attempt has failed.
+	edited  int64         // see lastEdit
+	births  *births       // nil: the action does not decode Sparkplug
+	standby *standby      // nil without births, or without a cluster
 
 	crashKeys []string // of the action, and of the connectors that it uses
 }
@@ -75,7 +76,7 @@ func (r *runner) leftHere() { r.status.enter(Elsewhere) }
 
 // run works until ctx ends or something fails. It begins with the jobs that are left, and leaves
 // those of its own that are only in memory.
-func (r *runner) run(ctx context.Context, left *remains, name string) error {
+func (r *runner) run(ctx context.Context, left *remains, name string) (cause error) {
 	c := left.c
 	if err := r.recallEdit(); err != nil {
 		return err
@@ -88,8 +89,17 @@ func (r *runner) run(ctx context.Context, left *remains, name string) error {
 	defer r.status.unstored.Store(0)
 	r.status.consumer.Store(c) // first, because an earlier outage ends if the queue is empty
 	r.status.enter(Running)
-	defer r.status.enter(Elsewhere)
-	defer r.status.consumer.Store(nil)
+	defer func() {
+		if errors.Is(cause, errSpill) {
+			r.status.carryOutageOver()
+		} else {
+			r.status.consumer.Store(nil)
+			r.status.enter(Elsewhere)
+		}
+	}()
+	if c.IsSpilling() {
+		left.spill()
+	}
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	last, end := context.WithCancel(context.WithoutCancel(ctx))
@@ -121,6 +131,12 @@ func (r *runner) run(ctx context.Context, left *remains, name string) error {
 	if r.f.reader != nil {
 		workers.Go(func() { fail(r.readSource(ctx, c)) })
 	}
+	hasJobs := len(left.jobs) > 0
+	workers.Go(func() {
+		if err := r.spillWhileFailing(ctx, c, hasJobs); err != nil {
+			fail(err)
+		}
+	})
 	unread := left.jobs
 	in.backfill, err = in.fillFromStream(ctx)
 	if err != nil {
@@ -369,10 +385,13 @@ func (in *reader) due(jobs []*job, ordinal uint64) []*job {
 // second time after a backup was restored. internal/flow/sink/http reads the number at its end.
 func (in *reader) job(d store.Delivery) *job {
 	j := &job{delivery: d, m: d.Message, size: min(d.Message.Size()+overhead, in.r.inWorkers())}
-	mark, number := "-", d.Ordinal
-	if number == 0 {
+	if d.Ordinal == 0 {
 		in.unkept++
-		mark, number = "_", in.unkept
+		j.delivery.SubscriptionID = numberInMemory(in.unkept)
+	}
+	mark, number := "-", d.Ordinal
+	if id := j.delivery.SubscriptionID; id >= firstMemoryNumber {
+		mark, number = "_", uint64(id)
 	}
 	j.id = in.name + strconv.FormatInt(j.m.Accepted, 36) + mark + strconv.FormatUint(number, 36)
 	in.r.unwrap(j)
@@ -384,12 +403,12 @@ func (in *reader) worker(ctx context.Context, j *job) *worker {
 	if s, ok := in.r.a.Action.(sink.Serial); len(in.workers) == 1 || ok && s.Serial() {
 		return in.workers[0]
 	}
-	key := j.m.ClientID
+	key := j.m.Topic
 	if j.result != nil {
 		key = j.result.Key
 	}
 	if in.r.a.OrderBy != nil {
-		// after an error the key is the client id
+		// After an error the key stays the default.
 		_ = in.r.f.s.slots.evaluate(ctx, in.r.f.tenant, &in.message, func() error {
 			in.r.f.fill(&in.message, j.m, j.id)
 			in.r.births.use(&in.message)

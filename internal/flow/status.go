@@ -105,6 +105,8 @@ type status struct {
 	logged  map[string]time.Time // when the log has said each thing
 	// earlier is an outage from before the restart. It is nil once an attempt has had a result.
 	earlier *outage
+	// isBeginningAgain is set between a run that has ended with errSpill and the next one.
+	isBeginningAgain bool
 }
 
 // An outage is a time in which all attempts of an action have failed.
@@ -145,6 +147,16 @@ func (s *status) resumeOutage(o outage) {
 	}
 }
 
+// carryOutageOver lets the next run, which begins at once, continue the present outage.
+func (s *status) carryOutageOver() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.isBeginningAgain = true
+	if s.state == Failing {
+		s.earlier = &outage{since: s.since, cause: s.cause}
+	}
+}
+
 // endEarlierOutage is called when the target has responded, or no message waits. mu is held.
 func (s *status) endEarlierOutage() {
 	if s.earlier != nil {
@@ -155,10 +167,11 @@ func (s *status) endEarlierOutage() {
 func (s *status) enter(state State) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.state != Elsewhere || time.Since(s.since) > maxElsewhereInOutage {
+	wasBrieflyElsewhere := s.state == Elsewhere && time.Since(s.since) <= maxElsewhereInOutage
+	if !wasBrieflyElsewhere && !s.isBeginningAgain {
 		s.earlier = nil
 	}
-	s.state, s.since, s.cause = state, time.Now(), ""
+	s.state, s.since, s.cause, s.isBeginningAgain = state, time.Now(), "", false
 	if state == Running && s.earlier != nil {
 		s.state, s.since, s.cause = Failing, s.earlier.since, s.earlier.cause
 	}
@@ -194,6 +207,10 @@ func (r *runner) fail(what string, cause error) {
 func (w *worker) failing(what string, cause error) {
 	w.r.status.failing.Or(1 << w.number)
 	w.r.fail(what, cause)
+	select {
+	case w.r.failed <- struct{}{}:
+	default:
+	}
 }
 
 // works notes that a worker fails no more. The action runs again when none does.

@@ -238,8 +238,7 @@ func (d Definition) ofTenant() Definition {
 	d.Actions = slices.Clone(d.Actions)
 	for i, own := range d.Actions {
 		d.Actions[i] = Keys{
-			"workers": tenantWorkers, "max_queued_messages": tenantQueued,
-			"max_queued_bytes": tenantQueueBytes,
+			"max_queued_messages": tenantQueued, "max_queued_bytes": tenantQueueBytes,
 		}
 		maps.Copy(d.Actions[i], own)
 	}
@@ -249,7 +248,7 @@ func (d Definition) ofTenant() Definition {
 var actionName = lazyregexp.New(`^[A-Za-z0-9_-]{1,64}$`)
 
 // checkForTenant returns what a flow asks for that only the broker's may. Refusing messages, and
-// events about deliveries, slow down the messages of all clients.
+// events about deliveries, slow down the messages of all clients. It lowers the default of workers.
 func checkForTenant(f *flowfile.Flow) error {
 	if len(f.Actions) > tenantActions {
 		return fmt.Errorf("actions: expected at most %d", tenantActions)
@@ -264,6 +263,9 @@ func checkForTenant(f *flowfile.Flow) error {
 		}
 	}
 	for _, a := range f.Actions {
+		if a.HasDefaultWorkers {
+			a.Workers = min(a.Workers, tenantWorkers)
+		}
 		switch {
 		case !actionName.MatchString(a.Name):
 			return errors.New("name: expected at most 64 letters, digits, _ and -")

@@ -46,7 +46,8 @@ func TestAClosedMailboxDropsNothing(t *testing.T) {
 func TestEachResultComesOnceWithAnIDOfItsOwn(t *testing.T) {
 	t.Parallel()
 	to := serve(t, ok)
-	file := toWeb(to, `FOREACH payload.a DO id, item FROM "a/#", "+/b"`, "body = '${item} ${id}'")
+	file := toWeb(to, `FOREACH payload.a DO id, item FROM "a/#", "+/b"`,
+		"body = '${item} ${id}'", "workers = 1")
 	s := begin(t, t.TempDir(), file)
 	defer s.end()
 	ids := make(map[string]bool)

@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/store"
 )
 
 // unsent keeps the messages at QoS 0 of an action while its flow is replaced. They are only in
@@ -72,11 +71,7 @@ func (s *mailboxes) closeMailbox(id string) {
 	if r.c == nil {
 		return
 	}
-	read := make([]store.Delivery, len(r.jobs))
-	for i, j := range r.jobs {
-		read[i] = j.delivery
-	}
-	if n := r.c.Abandon(read); n > 0 {
+	if n := r.c.Abandon(r.deliveries()); n > 0 {
 		s.o.Log.Warn(fmt.Sprintf("The action %s stops, and drops %d messages that were queued "+
 			"only in memory.", id[len(mailboxIDs):], n))
 	}

@@ -89,6 +89,7 @@ func (w *worker) run() {
 			w.resumed = time.Now()
 			continue
 		}
+		w.gather()
 		if w.refused.waiting {
 			w.probe()
 		} else if _, err := w.step(w.due()); err != nil {
@@ -119,6 +120,19 @@ func (w *worker) take() {
 			return
 		}
 	}
+}
+
+// gather waits for more messages, if the action makes one of many. A retry has waited already.
+func (w *worker) gather() {
+	g, gathers := w.r.a.Action.(sink.Gatherer)
+	if !gathers || len(w.todo) == 0 {
+		return
+	}
+	if w.failures == 0 {
+		clock.Sleep(w.ctx, g.GatherTime())
+	}
+	w.jobs.Put(nil)
+	w.todo = append(w.todo, w.arrived()...)
 }
 
 func (w *worker) arrived() []*job {

@@ -7,4 +7,6 @@ type Effect struct {
 	Retires []string
 	// Trims is about how many messages its lower limits would remove.
 	Trims int64
+	// Unusable is about how many queued messages would become dead letters.
+	Unusable int64 `json:"-"`
 }

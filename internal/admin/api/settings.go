@@ -107,6 +107,8 @@ type Removal struct {
 	Name    string `json:"name"`
 	Retired int64  `json:"retired" doc:"these are kept for a day, and come back with the definition"`
 	Deleted int64  `json:"deleted" doc:"these are gone at once; for a large stream it is an estimate"`
+
+	Unusable int64 `json:"unusable,omitempty" doc:"these become dead letters, because the changed flow has no result for them; for a long queue it is an estimate"`
 }
 
 // ErrFixed is the error of Sources.Read and Sources.Reload if the program that runs the broker does

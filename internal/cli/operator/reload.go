@@ -71,6 +71,10 @@ func warnOfRemoval(cmd *cobra.Command, r api.Removal) {
 		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: %s %s: about %s deleted.\n", r.Kind, r.Name,
 			messages(r.Deleted))
 	}
+	if r.Unusable > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: %s %s: the change cannot use about %d of its queued "+
+			"messages, which become dead letters.\n", r.Kind, r.Name, r.Unusable)
+	}
 }
 
 // verdict says whether all changes of a successful reload are in force.

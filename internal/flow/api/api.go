@@ -10,14 +10,16 @@ import (
 // Feature is the flows as a part of a server.
 type Feature struct {
 	*flow.Flows
-	tenants flow.Tenants
-	rules   *topicRules
+	tenants  flow.Tenants
+	rules    *topicRules
+	previews *previews
 }
 
 // New returns the flows of a server.
 func New(o flow.Options) Feature {
 	flows := flow.New(o)
-	return Feature{flows, o.Tenants, &topicRules{TopicRules: flow.NewTopicRules(flows)}}
+	rules := &topicRules{TopicRules: flow.NewTopicRules(flows)}
+	return Feature{flows, o.Tenants, rules, new(previews)}
 }
 
 // Documents returns the document with the flows and connectors of the API.

@@ -24,7 +24,9 @@ type Action struct {
 	// Workers is how many goroutines send at the same time. Messages with the same OrderBy have the
 	// same worker, so they stay in their order.
 	Workers int
-	OrderBy *lang.Expression // nil: the client id of the publisher
+	OrderBy *lang.Expression // nil: the topic, or the key of the flow's mode
+	// HasDefaultWorkers says that the key workers is not written.
+	HasDefaultWorkers bool
 	// MaxQueued is how many messages at QoS 1 and 2 wait at most, and MaxBytes how many bytes. Zero
 	// means as many as there is room for. Refuse says that the broker accepts no more messages for
 	// a full queue.
@@ -48,7 +50,7 @@ type Action struct {
 type actionOptions struct {
 	Name        string          `toml:"name"`
 	Connector   string          `toml:"connector"`
-	Workers     int             `toml:"workers"`
+	Workers     *int            `toml:"workers"`
 	OrderBy     string          `toml:"order_by"`
 	MaxQueued   *int            `toml:"max_queued_messages"`
 	MaxBytes    *amount.Bytes   `toml:"max_queued_bytes"`
@@ -100,8 +102,7 @@ func (r *reader) action(f *Flow, name string, options toml.Primitive) *Action {
 	t := r.table(name, f.Statement, options)
 	defer t.end()
 	o := actionOptions{
-		Connector: Publish, Workers: defaultWorkers, QueueFull: defaultFullName,
-		Timeout: amount.Duration(defaultTimeout),
+		Connector: Publish, QueueFull: defaultFullName, Timeout: amount.Duration(defaultTimeout),
 	}
 	a := &Action{}
 	if !t.Decode(&o) {
@@ -111,13 +112,14 @@ func (r *reader) action(f *Flow, name string, options toml.Primitive) *Action {
 		o.Name = o.Connector
 	}
 	*a = Action{
-		Name: o.Name, Connector: o.Connector, Workers: o.Workers, Refuse: o.QueueFull == "refuse",
+		Name: o.Name, Connector: o.Connector, Refuse: o.QueueFull == "refuse",
+		Workers: *cmp.Or(o.Workers, new(defaultWorkers)), HasDefaultWorkers: o.Workers == nil,
 		MaxAge: time.Duration(o.MaxAge), Timeout: time.Duration(o.Timeout),
 		StoreQoS0: o.StoreQoS0, FromEarliest: o.Start == "earliest",
 		StartStream: o.StartStream,
 	}
 	t.checkName("name", o.Name)
-	if o.Workers < 1 || o.Workers > maxWorkers {
+	if a.Workers < 1 || a.Workers > maxWorkers {
 		t.Wrong("workers", "expected a number from 1 to %d", maxWorkers)
 	}
 	if o.MaxQueued != nil {
@@ -174,6 +176,10 @@ func (r *reader) action(f *Flow, name string, options toml.Primitive) *Action {
 		return a
 	}
 	a.Action = c.Action(t)
+	// Batches are fast enough for one worker, which keeps the order of all messages.
+	if a.HasDefaultWorkers && o.OrderBy == "" && a.Action != nil && a.Most() > 1 {
+		a.Workers = 1
+	}
 	a.births, a.shadows = t.births, t.shadows
 	a.NeedsBirths = t.births || f.Statement != nil && f.Statement.NeedsBirths()
 	return a

@@ -8,6 +8,7 @@ package sink
 
 import (
 	"context"
+	"time"
 
 	"github.com/uniomq/unio/internal/flow/lang"
 )
@@ -77,6 +78,12 @@ type Caller interface {
 
 // Serial is an Action whose target may need all messages in order. Then one worker sends them.
 type Serial interface{ Serial() bool }
+
+// A Gatherer is an Action that makes one message of all records that come within some time.
+type Gatherer interface {
+	// GatherTime is called once before each message, and returns how long that waits for records.
+	GatherTime() time.Duration
+}
 
 // Record is what an Action makes of a result, and puts into its target.
 type Record any

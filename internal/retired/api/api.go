@@ -124,12 +124,12 @@ func (f *Feature) Preview(
 		return nil, err
 	}
 	for i, e := range effects {
-		sum := adminapi.Removal{Kind: e.Kind, Name: e.Name, Deleted: e.Trims}
+		sum := adminapi.Removal{Kind: e.Kind, Name: e.Name, Deleted: e.Trims, Unusable: e.Unusable}
 		for _, node := range found.All {
 			sum.Deleted += node.Value[i].Deleted
 			sum.Retired += node.Value[i].Retired
 		}
-		if sum.Deleted+sum.Retired > 0 {
+		if sum.Deleted+sum.Retired+sum.Unusable > 0 {
 			all = append(all, sum)
 		}
 	}

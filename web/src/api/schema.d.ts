@@ -936,6 +936,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/flows/{id}/preview": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Count the queued messages that another definition could not use */
+        post: operations["preview-flow"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/flows/{id}/resume": {
         parameters: {
             query?: never;
@@ -3853,6 +3870,13 @@ export interface components {
             /** @description cluster nodes that did not respond */
             missing?: string[];
         };
+        FlowPreview: {
+            /**
+             * Format: int64
+             * @description these queued messages would become dead letters, or go to the error action; for a long queue it is an estimate
+             */
+            unusable: number;
+        };
         FlowRangeResult: {
             /**
              * Format: date-time
@@ -4707,7 +4731,7 @@ export interface components {
              * @description 1,000,000 by default
              */
             max_messages?: number;
-            /** @description refuses members at QoS 0, which cannot confirm their messages */
+            /** @description refuses members at QoS 0, which cannot confirm their messages; true by default */
             refuse_qos0?: boolean;
         };
         QueuedMessage: {
@@ -4879,6 +4903,11 @@ export interface components {
              * @description these are kept for a day, and come back with the definition
              */
             retired: number;
+            /**
+             * Format: int64
+             * @description these become dead letters, because the changed flow has no result for them; for a long queue it is an estimate
+             */
+            unusable?: number;
         };
         RemovedMessages: {
             /** Format: int64 */
@@ -9869,6 +9898,71 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "preview-flow": {
+        parameters: {
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["FlowDefinition"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["FlowPreview"];
+                };
             };
             /** @description Unauthorized */
             401: {

@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"strings"
 
+	"golang.org/x/time/rate"
+
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/sink"
 	"github.com/uniomq/unio/internal/lib/clip"
@@ -93,6 +95,8 @@ type notifyAction struct {
 	text     *lang.Template // nil: see defaultNotification
 	title    *lang.Template // nil: none
 	priority int
+
+	messageRate *rate.Limiter
 }
 
 // CarryAlerts implements sink.Notifier. Such an action always keeps what an operator can mend.
@@ -100,7 +104,7 @@ func (*notifyAction) CarryAlerts() bool { return true }
 
 // Action implements sink.Connector.
 func (c *notifier) Action(t sink.Table) sink.Action {
-	a := &notifyAction{notifier: c}
+	a := &notifyAction{notifier: c, messageRate: newMessageRate()}
 	if text := t.Text("text"); text != "" {
 		a.text = t.Template("text", text)
 	}
@@ -127,7 +131,7 @@ func (c *notifier) Action(t sink.Table) sink.Action {
 }
 
 // Most implements sink.Action.
-func (*notifyAction) Most() int { return 1 }
+func (*notifyAction) Most() int { return maxDigest }
 
 // Serial implements sink.Serial. People read messages in order, and the services limit their rate.
 func (*notifyAction) Serial() bool { return true }
@@ -163,5 +167,5 @@ func (a *notifyAction) notificationFor(m *lang.Message, o lang.Output) (notifica
 
 // Send implements sink.Action.
 func (a *notifyAction) Send(ctx context.Context, all []sink.Record) error {
-	return a.send(ctx, all[0].(*notification))
+	return a.send(ctx, digestOf(all))
 }

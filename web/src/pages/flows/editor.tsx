@@ -1,8 +1,9 @@
 import { useMutation } from '@tanstack/react-query'
 import { useRef, useState } from 'react'
-import { api, told, type Schemas } from '../../api/client'
+import { api, body, told, type Schemas } from '../../api/client'
 import { useMay } from '../../app/session'
 import { useAddress } from '../../app/where'
+import { plural } from '../../format/number'
 import { Button } from '../../ui/button'
 import { Check } from '../../ui/check'
 import { Confirm } from '../../ui/confirm'
@@ -61,6 +62,12 @@ export function Editor({ old, saved, fixed, draft }: Props) {
     },
     onSettled: () => setAsking(false),
   })
+  const preview = useMutation({
+    mutationFn: () => body(api.POST('/api/v1/flows/{id}/preview', { ...named(name), body: flow })),
+    // Saving reports the mistakes of a definition.
+    onSettled: (found) => (lost.length > 0 || found?.unusable ? setAsking(true) : save.mutate()),
+  })
+  const unusable = preview.data?.unusable ?? 0
   return (
     <div className="columns">
       <Panel title="Definition">
@@ -68,7 +75,7 @@ export function Editor({ old, saved, fixed, draft }: Props) {
           className="panel-body stack"
           onSubmit={(e) => {
             e.preventDefault()
-            if (lost.length > 0) setAsking(true)
+            if (old) preview.mutate()
             else save.mutate()
           }}
         >
@@ -142,7 +149,12 @@ export function Editor({ old, saved, fixed, draft }: Props) {
                 {!flow.error_action && (
                   <Button onClick={() => change({ error_action: {} })}>Add an error action</Button>
                 )}
-                <Button className="right" kind="main" type="submit" disabled={taken === true || save.isPending}>
+                <Button
+                  className="right"
+                  kind="main"
+                  type="submit"
+                  disabled={taken === true || save.isPending || preview.isPending}
+                >
                   Save
                 </Button>
               </div>
@@ -161,8 +173,8 @@ export function Editor({ old, saved, fixed, draft }: Props) {
       </div>
       {asking && (
         <Confirm
-          title="Delete queued messages?"
-          action="Save and delete"
+          title={lost.length > 0 ? 'Delete queued messages?' : 'Give up queued messages?'}
+          action={lost.length > 0 ? 'Save and delete' : 'Save anyway'}
           busy={save.isPending}
           onConfirm={() => save.mutate()}
           onClose={() => setAsking(false)}
@@ -172,7 +184,14 @@ export function Editor({ old, saved, fixed, draft }: Props) {
               The action {a.name} is removed, along with its queue of {a.queue}.
             </p>
           ))}
-          <p>To keep a queue, give the new action the old name, under Queue and ordering.</p>
+          {lost.length > 0 && <p>To keep a queue, give the new action the old name, under Queue and ordering.</p>}
+          {unusable > 0 && (
+            <p>
+              The changed flow cannot use about {plural(unusable, 'queued message')}. They will{' '}
+              {flow.error_action ? 'go to the error action' : 'become dead letters'}, unless you wait until the queue is
+              empty.
+            </p>
+          )}
         </Confirm>
       )}
       <Unsaved when={() => unsaved.current} />

@@ -15,7 +15,7 @@ export const publishing: Key[] = [
 export const queueing: Key[] = [
   { key: 'name', label: 'Action name', example: '' },
   { key: 'workers', label: 'Workers', example: 8 },
-  { key: 'order_by', label: 'Order by', example: 'clientid' },
+  { key: 'order_by', label: 'Order by', example: 'topic' },
   { key: 'timeout', label: 'Timeout', example: '30s' },
   { key: 'max_age', label: 'Maximum age', example: '' },
   { key: 'max_queued_messages', label: 'Queue limit', example: 1000000 },

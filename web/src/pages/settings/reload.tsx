@@ -15,6 +15,8 @@ function Removal({ of: r }: { of: Schemas['Removal'] }) {
       {r.retired > 0 &&
         `No file defines ${r.kind} ${r.name} any more. Its ${plural(r.retired, 'message')} will be kept for a day. `}
       {r.deleted > 0 && `The ${r.kind} ${r.name} will lose about ${plural(r.deleted, 'message')}.`}
+      {!!r.unusable &&
+        `The changed ${r.kind} ${r.name} cannot use about ${plural(r.unusable, 'queued message')}, which will become dead letters.`}
     </p>
   )
 }

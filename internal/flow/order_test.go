@@ -1,0 +1,169 @@
+package flow_test
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/store"
+)
+
+// publishAsMany publishes each number as another client, and returns them as texts.
+func (s *site) publishAsMany(topic func(n int) string, qos byte, from, to int) (all []string) {
+	s.t.Helper()
+	for n := from; n < to; n++ {
+		all = append(all, fmt.Sprint(n))
+		err := s.broker.Publish(&store.Message{
+			Topic: topic(n), Payload: fmt.Append(nil, n), QoS: qos, ClientID: fmt.Sprint("pub", n),
+		})
+		if err != nil {
+			s.t.Fatal(err)
+		}
+	}
+	return all
+}
+
+func oneTopic(int) string { return "a/1" }
+
+// serveOnceUp starts a server that fails until isUp is set.
+func serveOnceUp(t *testing.T) (to web, isUp *atomic.Bool) {
+	t.Helper()
+	isUp = new(atomic.Bool)
+	return serve(t, func(string) int {
+		if isUp.Load() {
+			return http.StatusOK
+		}
+		return http.StatusServiceUnavailable
+	}), isUp
+}
+
+const allOfA = `SELECT payload, id FROM "a/#"`
+
+func TestATopicKeepsItsOrderWhoeverPublishes(t *testing.T) {
+	t.Parallel()
+	to, isUp := serveOnceUp(t)
+	s := begin(t, t.TempDir(), toWeb(to, allOfA, "body = '${payload}'"))
+	defer s.end()
+	want := s.publishAsMany(oneTopic, 1, 0, 40)
+	s.until(func(a flow.ActionStatus, _ int) bool { return a.Retries > 0 })
+	isUp.Store(true)
+	expect(t, to.got, want...)
+}
+
+func TestARepublishActionKeepsTheOrderOfAllTopics(t *testing.T) {
+	t.Parallel()
+	to := serve(t, ok)
+	s := begin(t, t.TempDir(), toWeb(to, `SELECT payload FROM "last"`, "body = '${payload}'\n"+
+		"[flow.merge]\nsql = '"+allOfA+"'\naction = [{topic = 'last', payload = '${payload}'}]"))
+	defer s.end()
+	if err := s.flows.SetPaused("merge", true); err != nil {
+		t.Fatal(err)
+	}
+	want := s.publishAsMany(func(n int) string { return fmt.Sprint("a/", n) }, 1, 0, 40)
+	if err := s.flows.SetPaused("merge", false); err != nil {
+		t.Fatal(err)
+	}
+	expect(t, to.got, want...)
+}
+
+func TestMessagesAtQoS0OutlastAnOrderlyStop(t *testing.T) {
+	t.Parallel()
+	var firstTry atomic.Pointer[string]
+	down := serve(t, func(body string) int {
+		firstTry.CompareAndSwap(nil, &body)
+		return http.StatusServiceUnavailable
+	})
+	dir, body := t.TempDir(), "body = '${payload} ${id}'"
+	s := begin(t, dir, toWeb(down, allOfA, body))
+	want := s.publishAsMany(oneTopic, 0, 0, 300)
+	s.until(func(a flow.ActionStatus, _ int) bool { return a.Retries > 0 })
+	s.end()
+
+	up := serve(t, ok)
+	s = begin(t, dir, toWeb(up, allOfA, body))
+	defer s.end()
+	expect(t, up.got, *firstTry.Load()) // It has kept its id.
+	for _, n := range want[1:] {
+		if got := testenv.Receive(t, up.got); !strings.HasPrefix(got, n+" ") {
+			t.Fatalf("got %s, want %s", got, n)
+		}
+	}
+}
+
+func TestMessagesAtQoS0AreStoredWhileTheTargetFails(t *testing.T) {
+	t.Parallel()
+	to, isUp := serveOnceUp(t)
+	s := begin(t, t.TempDir(), toWeb(to, allOfA, "body = '${payload}'"))
+	defer s.end()
+	awaitStored := func(n int) {
+		t.Helper()
+		testenv.Until(t, fmt.Sprint(n, " messages are stored"), func() bool {
+			session, _ := s.broker.Session("$flow/f/web", "")
+			stored, err := session.CountStored()
+			return stored == n && err == nil
+		})
+	}
+	want := s.publishAsMany(oneTopic, 0, 0, 100)
+	s.until(func(a flow.ActionStatus, _ int) bool { return a.State == flow.Failing })
+	began := s.flows.List()[0].Actions[0].Since
+	awaitStored(100)
+	want = append(want, s.publishAsMany(oneTopic, 0, 100, 200)...)
+	awaitStored(200)
+	if a := s.flows.List()[0].Actions[0]; a.State != flow.Failing || !a.Since.Equal(began) {
+		t.Errorf("the outage has begun at %v, and the action is %+v", began, a)
+	}
+	isUp.Store(true)
+	for n := 200; n < 300; n++ { // These come while the stored ones leave.
+		want = append(want, s.publishAsMany(oneTopic, 0, n, n+1)...)
+		expect(t, to.got, want[:2]...)
+		want = want[2:]
+	}
+	expect(t, to.got, want...)
+}
+
+func TestAnEditIsTriedOnTheQueuedMessages(t *testing.T) {
+	t.Parallel()
+	s := begin(t, t.TempDir(), toWeb(serve(t, away), allOfA))
+	defer s.end()
+	s.publishAsMany(func(n int) string { return fmt.Sprint("a/", n%4) }, 1, 0, 40)
+	s.until(func(a flow.ActionStatus, _ int) bool { return a.Queue == 40 })
+	for edit, want := range map[flow.Edit]int64{
+		{SQL: `SELECT payload AS v FROM "a/#"`}:                0,
+		{SQL: `SELECT payload FROM "a/1"`}:                     30,
+		{SQL: allOfA + " WHERE payload >= 15"}:                 15,
+		{SQL: allOfA, Mode: flowfile.ModeKeys{Changes: true}}:  0,
+		{SQL: allOfA, Mode: flowfile.ModeKeys{Silence: "15m"}}: 40,
+	} {
+		edit.Flow = "f"
+		if got, err := s.flows.CountUnusable(t.Context(), edit); got != want || err != nil {
+			t.Errorf("%+v cannot use %d (%v), want %d", edit, got, err, want)
+		}
+	}
+}
+
+func TestManyResultsForAPhoneBecomeOneMessage(t *testing.T) {
+	t.Parallel()
+	to := serve(t, ok)
+	to.URL += "/topic"
+	file := toWeb(to, allOfA, "text = 'Silent: ${payload}'")
+	s := begin(t, t.TempDir(), strings.Replace(file, "url", "format = 'ntfy'\nurl", 1))
+	defer s.end()
+	if err := s.flows.SetPaused("f", true); err != nil {
+		t.Fatal(err)
+	}
+	s.publishAsMany(oneTopic, 1, 0, 499)
+	if err := s.flows.SetPaused("f", false); err != nil {
+		t.Fatal(err)
+	}
+	got := testenv.Receive(t, to.got)
+	if !strings.HasPrefix(got, "499 notifications\n\nSilent: 0\nSilent: 1\n") ||
+		!strings.HasSuffix(got, "Silent: 9\nand 489 more") {
+		t.Errorf("got %q", got)
+	}
+	s.until(func(a flow.ActionStatus, _ int) bool { return a.Sent == 499 && a.Queue == 0 })
+}
