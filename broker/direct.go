@@ -85,12 +85,21 @@ func (s Session) SendDirect(ctx context.Context, d Direct) (Receipt, error) {
 	w := newDirect(&d, c.ns.MountPoint)
 	c.sendDirect(w)
 	select {
+	case <-w.windowOpened:
+		c.sendDirect(w)
+	case <-w.done:
+	case <-ctx.Done():
+	}
+	select {
 	case <-w.done:
 	case <-ctx.Done():
 	}
 	c.Lock()
 	defer c.Unlock()
 	c.endDirect(w, ErrUnconfirmed)
+	if w.isHeld {
+		c.b.drop(c.sub, DropExpired, w.message.Topic, "")
+	}
 	return w.receipt, w.err
 }
 
@@ -115,6 +124,14 @@ type direct struct {
 	correlation []byte
 	packetID    uint16 // It is 0 unless the message is in flight.
 
+	// isHeld says that the message waits outside the session's queue, because the client's window
+	// was full. A stored queue cannot give up a message behind others, so one that has ended there
+	// would keep its place for as long as the client hangs.
+	// TODO: One that ends behind a queue that is long but moves keeps its place until its turn.
+	isHeld bool
+	// windowOpened gets a value when the client acknowledges a message while isHeld is set.
+	windowOpened chan struct{}
+
 	receipt Receipt
 	err     error
 	isDone  bool
@@ -122,7 +139,9 @@ type direct struct {
 }
 
 func newDirect(d *Direct, mountPoint string) *direct {
-	w := &direct{timeout: d.Timeout, done: make(chan struct{})}
+	w := &direct{
+		timeout: d.Timeout, windowOpened: make(chan struct{}, 1), done: make(chan struct{}),
+	}
 	w.message = &store.Message{
 		Topic: mountPoint + d.Topic, Payload: d.Payload, Properties: d.Properties, QoS: d.QoS,
 		Origin: store.OriginEmbedder,
@@ -144,7 +163,7 @@ func (w *direct) awaits(d *store.Delivery) bool {
 	m, own := d.Message, w.message
 	isCopy := d.Group == directGroup && m.Expires == own.Expires && m.Topic == own.Topic &&
 		bytes.Equal(m.Payload, own.Payload) && bytes.Equal(m.Properties, own.Properties)
-	return !w.receipt.Sent && (m == own || isCopy)
+	return !w.receipt.Sent && !w.isHeld && (m == own || isCopy)
 }
 
 // findDirect returns the Direct that waits for a delivery to leave, or nil. The caller holds the
@@ -172,13 +191,16 @@ func (c *conn) directs() []*direct {
 	return c.waits.directs
 }
 
-// sendDirect begins the delivery of a Direct, or ends it with the reason why it cannot.
+// sendDirect begins the delivery of a Direct, or ends it with the reason why it cannot. It is
+// called a second time for one that was held.
 func (c *conn) sendDirect(w *direct) {
 	bt := c.b.newBatch()
 	defer bt.finish(nil)
-	w.message.Accepted = bt.date
-	if w.message.QoS > 0 { // At QoS 0 it never waits in a queue.
-		w.message.Expires = bt.date + w.timeout.Milliseconds()
+	if w.message.Accepted == 0 {
+		w.message.Accepted = bt.date
+		if w.message.QoS > 0 { // At QoS 0 it never waits in a queue.
+			w.message.Expires = bt.date + w.timeout.Milliseconds()
+		}
 	}
 	bt.loadStored(w.message)
 	isStored := w.message.QoS > 0 && c.sub.Ref() != 0
@@ -187,18 +209,29 @@ func (c *conn) sendDirect(w *direct) {
 	}
 }
 
-// beginDirect adds w to those that wait, and reports whether it has. Unless the message must go
-// through the stored queue, it also sends it, or queues it in memory.
+// beginDirect adds w to those that wait, and reports whether its message may go on now. Unless that
+// must go through the stored queue, it also sends it, or queues it in memory.
 func (c *conn) beginDirect(bt *batch, w *direct, isStored bool) bool {
 	c.Lock()
 	defer c.Unlock()
 	d := store.Delivery{Message: w.message, QoS: w.message.QoS}
-	if err := c.refuseDirect(bt, &d); err != nil {
-		c.endDirect(w, err)
+	switch {
+	case w.isDone:
 		return false
+	case w.isHeld:
+		w.isHeld = false
+	default:
+		if err := c.refuseDirect(bt, &d); err != nil {
+			c.endDirect(w, err)
+			return false
+		}
+		c.withWaits().directs = append(c.directs(), w)
+		c.marks.Or(markAwaited)
+		w.isHeld = d.QoS > 0 && c.sess.Room() == 0
+		if w.isHeld {
+			return false
+		}
 	}
-	c.withWaits().directs = append(c.directs(), w)
-	c.marks.Or(markAwaited)
 	bt.grown += w.message.Size()
 	switch {
 	case isStored:
@@ -306,6 +339,11 @@ func (c *conn) noteDirectLeft(bt *batch, d *store.Delivery, isSent bool) {
 // noteDirectAck is called for the acknowledgement that completes a delivery. The caller holds the
 // lock of c.
 func (c *conn) noteDirectAck(a *mqtt.Ack) {
+	for _, w := range c.directs() {
+		if w.isHeld && len(w.windowOpened) == 0 {
+			w.windowOpened <- struct{}{} // It has room, because only this function sends.
+		}
+	}
 	i := slices.IndexFunc(c.directs(), func(w *direct) bool { return w.packetID == a.PacketID })
 	if i < 0 {
 		return

@@ -217,3 +217,30 @@ func TestADirectMessageThatHasNotLeftEndsWithItsConnection(t *testing.T) {
 		}
 	})
 }
+
+func TestADirectMessageThatHasEndedTakesNoPlaceInTheQueue(t *testing.T) {
+	forEachSession(t, func(t *testing.T, p mqtt.Connect) {
+		b, l := serve(t, broker.Options{Limits: broker.Limits{MaxQueuedMessages: 2}})
+		p.Properties.SetReceiveMaximum(1)
+		dev, _ := connect(t, l, p)
+		first := sendDirect(t, b, broker.Direct{Topic: "first", QoS: 1})
+		inFlight := dev.message()
+		<-first
+		for i := range 5 {
+			r := <-sendDirect(t, b, broker.Direct{Topic: "ended", QoS: 1})
+			if !errors.Is(r.err, broker.ErrUnconfirmed) {
+				t.Fatalf("caller %d: %+v", i, r)
+			}
+		}
+		last := sendDirect(t, b, broker.Direct{Topic: "last", QoS: 1})
+		dev.send(&mqtt.Ack{Kind: mqtt.PUBACK, PacketID: inFlight.PacketID})
+		m := dev.message()
+		dev.send(&mqtt.Ack{Kind: mqtt.PUBACK, PacketID: m.PacketID})
+		if r := <-last; string(m.Topic) != "last" || r.err != nil {
+			t.Errorf("the client got %s, and the caller %+v", m.Topic, r)
+		}
+		if n := b.Stats().Dropped[broker.DropExpired]; n != 5 {
+			t.Errorf("%d drops are counted, want 5", n)
+		}
+	})
+}

@@ -22,8 +22,11 @@ import (
 // Limits of one listener.
 const (
 	defaultConnections = 100
-	timeout            = 10 * time.Second
-	maxBody            = 1 << 20 // bytes
+	// defaultUnixConnections lets the most callers of "unio ask" arrive at once. Strangers cannot
+	// open a Unix socket.
+	defaultUnixConnections = 2048
+	timeout                = 10 * time.Second
+	maxBody                = 1 << 20 // bytes
 	// maxHeader fits a client id or a topic of 65,535 bytes of which each takes three in a URL.
 	maxHeader      = 3*65535 + httpserver.MaxHeaderBytes
 	maxForeignBody = 8 << 10 // of somebody who has not logged in
@@ -50,7 +53,11 @@ func newServer(a *API, l config.Listener) *Server {
 	}
 	most := l.MaxConnections
 	if most <= 0 {
-		most = min(defaultConnections, resources.OpenFiles().Operators())
+		most = defaultConnections
+		if s.unix {
+			most = defaultUnixConnections
+		}
+		most = min(most, resources.OpenFiles().Operators())
 	}
 	s.http = httpserver.New(httpserver.Options{
 		Handler: http.HandlerFunc(s.serve), MaxConnections: most, Timeout: timeout,

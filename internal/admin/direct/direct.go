@@ -13,7 +13,9 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 	"github.com/uniomq/unio/internal/lib/problem"
+	"github.com/uniomq/unio/internal/transport/httpserver"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -97,6 +99,9 @@ type Sender struct {
 	// send is a feed of one value, because a request could not wait for long enough.
 	send *fanout.Feed[Request, Outcome]
 
+	// callerLimit is maxCallers, or less if the process may open few files.
+	callerLimit int
+
 	mu       sync.Mutex
 	callers  int
 	ofTenant map[string]int
@@ -105,6 +110,7 @@ type Sender struct {
 // New returns a Sender, and registers its requests between nodes.
 func New(b *broker.Broker, nodes *fanout.Nodes) *Sender {
 	s := &Sender{broker: b, ofTenant: make(map[string]int)}
+	s.callerLimit = min(maxCallers, resources.OpenFiles().Operators())
 	s.locate = fanout.AddInternal(nodes, "direct-locate", s.locateHere)
 	s.moved = fanout.AddInternal(nodes, "direct-moved", s.hasMovedHere)
 	s.send = fanout.AddFeed(nodes, "direct-send", s.sendHere)
@@ -118,6 +124,7 @@ func (s *Sender) Send(ctx context.Context, r Request) (Outcome, error) {
 		return Outcome{}, err
 	}
 	defer s.leave(tenant)
+	httpserver.SetAside(ctx)
 	for deadline := time.Now().Add(r.Timeout); ; {
 		out, err := s.sendToOwner(ctx, r)
 		if out.Result != NotConnected || !s.isMoving(ctx, r.To) {
@@ -179,10 +186,10 @@ var notConnected = Outcome{Result: NotConnected, Reason: "no client with this id
 func (s *Sender) enter(tenant string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.callers >= maxCallers || tenant != "" && s.ofTenant[tenant] >= maxOfTenant {
+	if s.callers >= s.callerLimit || tenant != "" && s.ofTenant[tenant] >= maxOfTenant {
 		return problem.New(http.StatusTooManyRequests, CodeBusy, fmt.Sprintf("nothing was sent: "+
-			"at most %d callers can wait for clients, and %d for those of one tenant", maxCallers,
-			maxOfTenant))
+			"at most %d callers can wait for clients, and %d for those of one tenant",
+			s.callerLimit, maxOfTenant))
 	}
 	s.callers++
 	s.ofTenant[tenant]++

@@ -29,7 +29,9 @@ the acknowledgement, or with --answer for the client's next message to that topi
 prints. A client of MQTT 5.0 gets that topic as the Response Topic.
 
 The exit status is 1 if the client is not connected, may not receive the topic, or has not
-acknowledged or answered in time.`,
+acknowledged or answered in time.
+
+For a device that sleeps, use "unio rr -q 1". Its request waits in the device's stored session.`,
 		Example: `  unio ask lamp-3 lamps/3/set on
   unio ask lamp-3 lamps/3/get --answer lamps/3/state`,
 		Args: cobra.RangeArgs(2, 3),

@@ -34,7 +34,7 @@ func (a limitedListener) Accept() (net.Conn, error) {
 func (s *Server) admit(c *Conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.open) >= s.o.MaxConnections {
+	if len(s.open)-s.setAside >= s.o.MaxConnections {
 		i := s.dispensable()
 		if i < 0 {
 			return false
@@ -58,6 +58,9 @@ func (s *Server) dispensable() int {
 	strangers, owners := map[netip.Prefix]int{}, map[string]int{}
 	unknown, most := 0, 0
 	for _, c := range s.open {
+		if c.isSetAside {
+			continue
+		}
 		if c.kept {
 			owners[c.owner]++
 			continue
@@ -68,7 +71,7 @@ func (s *Server) dispensable() int {
 	greedy := func(c *Conn) bool { return owners[c.owner] > max(s.o.MaxConnections/4, unknown, 1) }
 	best := -1
 	for i, c := range s.open {
-		if c.owner == "" || !greedy(c) && (unknown > 0 || !c.idle) {
+		if c.owner == "" || c.isSetAside || !greedy(c) && (unknown > 0 || !c.idle) {
 			continue
 		}
 		if best < 0 || owners[c.owner] > owners[s.open[best].owner] ||
@@ -99,6 +102,35 @@ func (s *Server) remove(c *Conn) {
 	defer s.mu.Unlock()
 	if i := slices.Index(s.open, c); i >= 0 {
 		s.open = slices.Delete(s.open, i, i+1)
+		c.countAgain()
+	}
+}
+
+// maxSetAside is how many connections of a server may be set aside. It leaves room for the answers
+// that are still being written when other requests begin to wait.
+const maxSetAside = 2048
+
+// SetAside says that a request waits for long, and that its handler limits such requests itself.
+// Until the answer is written, the connection neither counts against MaxConnections nor makes room
+// for others. SetAside does nothing if ctx is not that of a request.
+func SetAside(ctx context.Context) {
+	c, ok := ctx.Value(connKey{}).(*Conn)
+	if !ok {
+		return
+	}
+	c.s.mu.Lock()
+	defer c.s.mu.Unlock()
+	if !c.isSetAside && c.s.setAside < maxSetAside && slices.Contains(c.s.open, c) {
+		c.isSetAside, c.kept = true, true
+		c.s.setAside++
+	}
+}
+
+// countAgain undoes SetAside. The caller holds s.mu.
+func (c *Conn) countAgain() {
+	if c.isSetAside {
+		c.isSetAside = false
+		c.s.setAside--
 	}
 }
 
@@ -125,6 +157,9 @@ func (c *Conn) setIdle(idle bool) {
 	c.s.mu.Lock()
 	defer c.s.mu.Unlock()
 	c.idle = idle
+	if idle {
+		c.countAgain()
+	}
 }
 
 // Conn is a connection that net/http reads from. The first Read does the handshake of the layers
@@ -138,6 +173,7 @@ type Conn struct {
 
 	kept, idle bool // s.mu guards these
 	owner      string
+	isSetAside bool
 }
 
 // Network returns the network that counts as the client's address. It is invalid without TCP.

@@ -46,10 +46,11 @@ type Server struct {
 	o      Options
 	server http.Server
 
-	mu    sync.Mutex
-	open  []*Conn // the oldest first; mu guards it
-	wg    sync.WaitGroup
-	close sync.Once
+	mu       sync.Mutex
+	open     []*Conn // the oldest first; mu guards it
+	setAside int     // This is how many of open SetAside has marked; mu guards it.
+	wg       sync.WaitGroup
+	close    sync.Once
 }
 
 // New returns a server.

@@ -40,6 +40,11 @@ func serve(t *testing.T, wrap func(net.Listener) net.Listener) (addr string) {
 			if r.URL.Path == "/known" {
 				httpserver.Keep(r)
 			}
+			if r.URL.Path == "/waiting" { // It waits until its client sends one more byte.
+				httpserver.KeepFor(r, "operator")
+				httpserver.SetAside(r.Context())
+				_, _ = r.Body.Read(make([]byte, 1)) // The test misses the answer after an error.
+			}
 			w.WriteHeader(http.StatusNoContent)
 		}),
 	})
@@ -82,6 +87,32 @@ func TestSilentConnectionsKeepNobodyOut(t *testing.T) {
 	}
 	if !again(t, known) {
 		t.Error("the accepted connection has ended")
+	}
+}
+
+func TestRequestsThatAreSetAsideTakeNoPlace(t *testing.T) {
+	t.Parallel()
+	addr := serve(t, func(l net.Listener) net.Listener { return l })
+	exchange := func(c net.Conn, text string, want int) {
+		t.Helper()
+		if _, err := io.WriteString(c, text); err != nil {
+			t.Fatal(err)
+		}
+		answer, err := http.ReadResponse(bufio.NewReader(c), nil)
+		if err != nil || answer.StatusCode != want {
+			t.Fatalf("got %v, %v; want status %d", answer, err, want)
+		}
+		_ = answer.Body.Close() // It is empty.
+	}
+	var waiting []net.Conn
+	for range 10 {
+		c := open(t, addr, "")
+		exchange(c, "POST /waiting HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n"+
+			"Expect: 100-continue\r\n\r\n", http.StatusContinue)
+		waiting = append(waiting, c)
+	}
+	for _, c := range waiting {
+		exchange(c, "x", http.StatusNoContent)
 	}
 }
 

@@ -3,11 +3,14 @@ package integration_test
 import (
 	"errors"
 	"net/http"
+	"strconv"
 	"testing"
 
 	"github.com/uniomq/unio/internal/admin/api"
 	adminclient "github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/admin/direct"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -95,6 +98,39 @@ func TestCallersThatWaitDoNotHoldUpTheirTenant(t *testing.T) {
 		d.acme.Publish("state", "on", 1)
 		if r := result(); r.Result != direct.Answered {
 			t.Errorf("caller %d: %+v", i, r)
+		}
+	}
+}
+
+func TestAllCallersUpToTheLimitGetTheirAnswersAndTheNextIsRefused(t *testing.T) {
+	t.Parallel()
+	d := withFlows(t, "")
+	m := map[string]any{"topic": "get", "answer_topic": "state", "timeout": 15}
+	var askedDevices []*servertest.Client
+	var results []func() api.DirectResult
+	var dev *servertest.Client
+	for i := range min(1024, resources.OpenFiles().Operators()) {
+		id := strconv.Itoa(i / 50)
+		if i%50 == 0 {
+			dev = d.connect(id)
+		}
+		results = append(results, d.ask(d.operator, id, m))
+		dev.Message()
+		askedDevices = append(askedDevices, dev)
+	}
+	d.connect("last")
+	query := queryOf([]string{"id", "last"})
+	err := d.operator.Do(t.Context(), http.MethodPost, "/client/message", query, m, nil)
+	if p, ok := errors.AsType[*adminclient.Problem](err); !ok ||
+		p.Status != http.StatusTooManyRequests {
+		t.Errorf("one more: %v", err)
+	}
+	for _, dev := range askedDevices {
+		dev.Send(&mqtt.Publish{Topic: []byte("state")})
+	}
+	for i, result := range results {
+		if r := result(); r.Result != direct.Answered {
+			t.Fatalf("caller %d: %+v", i, r)
 		}
 	}
 }
