@@ -40,6 +40,8 @@ type Options struct {
 	// Dropping is like Events.Dropped, and also gets the client id of the publisher, or "". The
 	// store.Key tells the client's tenant.
 	Dropping func(key string, cause DropCause, topic, fromID string)
+	// Routed is told where each message of a client has gone. Like Events, it must not wait.
+	Routed   func(Routed)
 	Events   Events
 	Follower Follower // nil: nobody follows messages
 	// KeepAddresses gives each message of a client its store.Message.Address, also in the store.

@@ -211,13 +211,17 @@ func (c *conn) load(bt *batch, p *mqtt.Publish) {
 
 // route routes bt.message, and returns the reason code for its acknowledgement.
 func (c *conn) route(bt *batch) mqtt.ReasonCode {
-	if c.b.router.publish(bt) > 0 {
-		return mqtt.Success
-	}
+	places := c.b.router.publish(bt)
 	// A topic with an audience is only for certain sessions, such as the log of delayed messages.
-	if bt.audience() != "" { // its sessions do not exist yet
+	if places == 0 && bt.audience() != "" { // its sessions do not exist yet
 		c.dropIncoming(DropRefused, bt.message.topic)
 		return mqtt.ImplementationSpecificError
+	}
+	if bt.o.Routed != nil || len(bt.o.tracers) > 0 {
+		c.reportRouted(bt, places)
+	}
+	if places > 0 {
+		return mqtt.Success
 	}
 	bt.count(unrouted, 1)
 	return mqtt.NoMatchingSubscribers

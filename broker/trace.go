@@ -26,6 +26,8 @@ type Tracer struct {
 	Concerns func(topic []byte) bool
 	// Packet is called for each packet from and to these clients.
 	Packet func(t Traced)
+	// Routed is called for each message of these clients that the broker has accepted.
+	Routed func(r Routed)
 	// Ended is called when the connection of a selected client has ended, or was refused. cause is
 	// as for Events.Disconnected and Events.Refused.
 	Ended func(c *Client, cause error)

@@ -26,7 +26,7 @@ type traces struct {
 	*Operations
 	list   *fanout.Request[struct{}, []trace.Info]
 	get    *fanout.Request[int, trace.Info]
-	record *fanout.Feed[trace.Request, *trace.Lot]
+	record *fanout.Feed[trace.Loan, *trace.Lot]
 	read   *fanout.Feed[recordQuery, []byte]
 
 	turn      chan struct{} // holds a value while the trace of a tenant begins
@@ -193,7 +193,8 @@ func (t *traces) gather(ctx context.Context, id int, r trace.Request) {
 		close(begun)
 	}
 	t.running.Go(func() {
-		t.record.Others(recording, func(string) trace.Request { return r },
+		loan := trace.Loan{Request: r, KnowsRoutes: true}
+		t.record.Others(recording, func(string) trace.Loan { return loan },
 			func(node string, lot *trace.Lot) error {
 				if waiting[node] {
 					if delete(waiting, node); len(waiting) == 0 {

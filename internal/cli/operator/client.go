@@ -142,7 +142,7 @@ func (d *detail) printClient(out *sheet) error {
 		unlessZero(", in flight: %d", c.InFlight),
 		unlessZero(", waiting for the socket: %d B", c.Buffered))
 	facts.write(out)
-	printSubscriptions(out, c.Filters)
+	printSubscriptions(out, &c)
 	return nil
 }
 
@@ -232,12 +232,17 @@ func printOrigin(fact func(name, format string, values ...any), c *api.ClientDet
 	}
 }
 
-func printSubscriptions(out *sheet, all []api.Subscription) {
+func printSubscriptions(out *sheet, c *api.ClientDetail) {
 	tab := table{names: []string{"SUBSCRIPTION", "QOS"}}
-	for i := range all {
-		tab.add(text(all[i].Filter), cell{text: fmt.Sprint(all[i].QoS)})
+	for _, s := range c.Filters {
+		tab.add(text(s.Filter), cell{text: fmt.Sprint(s.QoS)})
 	}
 	tab.writeBelow(out)
+	unmatched := table{names: []string{"NEVER MATCHED SINCE THE BROKER STARTED"}}
+	for _, filter := range c.Unmatched {
+		unmatched.add(text(filter))
+	}
+	unmatched.writeBelow(out)
 }
 
 func (d *detail) printQueue(out *sheet) error {

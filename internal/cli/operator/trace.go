@@ -44,7 +44,10 @@ func (t *target) trace() *cobra.Command {
 		Short: "Follow what clients send and receive, packet by packet",
 		Long: `Trace shows each packet of a client, what the rules deny, what is dropped, and why
 connections end. Without CLIENT or options it traces all clients. It stops after 10 minutes,
-or with Ctrl-C. Passwords are never shown, and payloads only with --payload.`,
+or with Ctrl-C. Passwords are never shown, and payloads only with --payload.
+
+With --topic it also says for each message who got it, or that nobody has subscribed. It then names
+the nearest filters.`,
 		Example: `  unio trace sensor-7 --payload 100
   unio trace --address 10.1.0.0/16 --format pcapng -o trace.pcapng
   unio trace sensor-7 --format pcapng | wireshark -k -i -`,

@@ -32,9 +32,18 @@ const lentMemory = 16 << 20
 // errBehind is the error of Lend if the other machine takes too long.
 var errBehind = errors.New("the node with the trace is too slow")
 
+// A Loan asks another machine to record for a trace.
+type Loan struct {
+	Request
+	// KnowsRoutes says that the machine with the trace can show an EventRouted. One of release
+	// 0.6.0 cannot.
+	KnowsRoutes bool `json:"knows_routes,omitempty"`
+}
+
 // Lend records what another machine asks for, until ctx ends. say gets it, at first an empty Lot
 // that tells that the recording has begun. The error is that of say, or as for Begin.
-func (s *Traces) Lend(ctx context.Context, r Request, say func(*Lot) error) error {
+func (s *Traces) Lend(ctx context.Context, loan Loan, say func(*Lot) error) error {
+	r := loan.Request
 	r.MaxBytes, r.MaxPackets = lentMemory, 0
 	if err := r.setDefaults(); err != nil {
 		return err
@@ -46,7 +55,11 @@ func (s *Traces) Lend(ctx context.Context, r Request, say func(*Lot) error) erro
 		return ErrClosed
 	}
 	t := newRecording(0, r, s)
-	stop, err := s.o.Broker.Trace(t.tracer())
+	tracer := t.tracer()
+	if !loan.KnowsRoutes {
+		tracer.Routed = nil
+	}
+	stop, err := s.o.Broker.Trace(tracer)
 	if err != nil {
 		return err
 	}

@@ -21,7 +21,8 @@ func lend(
 	defer end()
 	taken, ended := make(chan struct{}), make(chan error, 1)
 	go func() {
-		ended <- from.Lend(ctx, r, func(lot *trace.Lot) error {
+		loan := trace.Loan{Request: r, KnowsRoutes: true}
+		ended <- from.Lend(ctx, loan, func(lot *trace.Lot) error {
 			err := to.Take(id, "there", lot)
 			select {
 			case taken <- struct{}{}:

@@ -32,6 +32,7 @@ type Reader struct {
 	data    []byte // records that were found, and that Next has not returned yet
 	parties []*Party
 	lost    uint64
+	search  filterSearch
 }
 
 // Read returns a Reader of a trace. The error is nil or ErrUnknown.
@@ -69,6 +70,9 @@ func (r *Reader) Next(ctx context.Context) (*Record, error) {
 	r.data = r.data[n:]
 	r.at.at += n
 	record := decode(data, r.parties, r.o.HidePayload)
+	if record.lacksSubscribers {
+		record.Reason += r.search.hint(r.t, record.Topic)
+	}
 	record.Number = r.at.next
 	r.at.next++
 	return record, nil

@@ -18,9 +18,12 @@ const (
 	EventDropped            // a message was not delivered to the client, or not accepted from it
 	EventDisconnected       // the connection has ended
 	EventRefused            // the connection has ended before the client was accepted
+	EventRouted             // where a message of the client has gone; only with Request.Topic
 )
 
-var eventNames = [...]string{"", "packet", "denied", "dropped", "disconnected", "refused"}
+var eventNames = [...]string{
+	"", "packet", "denied", "dropped", "disconnected", "refused", "routed",
+}
 
 // String returns the name of the event in JSON. The timeline has the same names.
 func (e Event) String() string { return eventNames[e] }
@@ -43,10 +46,12 @@ type Record struct {
 
 	// For the other events.
 	Action broker.Action // of EventDenied
-	Topic  string        // of EventDenied and EventDropped
+	Topic  string        // of EventDenied, EventDropped and EventRouted
 	Reason string        // may be empty
 
 	frame []byte // the packet, see appendMasked
+	// lacksSubscribers is set for an EventRouted whose message no client has subscribed to.
+	lacksSubscribers bool
 }
 
 // PayloadSize returns the size in bytes that the payload had, of a PUBLISH or of the will in a
@@ -77,6 +82,7 @@ func decode(data []byte, parties []*Party, hidePayload bool) *Record {
 		if r.Event == EventDenied {
 			r.Action = broker.Action(rest[0])
 		}
+		r.lacksSubscribers = r.Event == EventRouted && rest[0] == codeNoSubscribers
 		return r
 	}
 	if r.frame = rest; hidePayload {

@@ -84,6 +84,7 @@ func (t *recording) tracer() *broker.Tracer {
 	if filter := t.request.Topic; filter != "" {
 		filter = broker.TenantPrefix(t.request.Tenant) + filter
 		tr.Concerns = func(name []byte) bool { return topic.Match(filter, name) }
+		tr.Routed = t.routed
 	}
 	return tr
 }

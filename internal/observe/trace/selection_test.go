@@ -1,6 +1,7 @@
 package trace_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/uniomq/unio/broker"
@@ -39,11 +40,38 @@ func TestARequestSelects(t *testing.T) {
 		ofB = forbidden + "T Sending PUBACK to b (m1, not authorized (0x87))\n"
 	)
 	for name, want := range map[string]string{
-		"client": ofA, "user": ofB, "both": "", "address": ofA + ofB, "nobody": "", "topic": both,
+		"client": ofA, "user": ofB, "both": "", "address": ofA + ofB, "nobody": "",
+		"topic":  both + "T Routed message of a ('t/1'): nobody has subscribed\n",
 		"denied": forbidden,
 	} {
 		if got := lines(t, traces, ids[name]); got != want {
 			t.Errorf("%s: got\n%s\nwant\n%s", name, got, want)
+		}
+	}
+}
+
+func TestATraceOfATopicSaysWhoGotEachMessage(t *testing.T) {
+	t.Parallel()
+	traces, at := serve(t, broker.Options{})
+	subscribe := &mqtt.Subscribe{PacketID: 1}
+	for _, filter := range []string{"house/temp", "+/house/door", "cellar/#", "$share/g/jobs"} {
+		subscribe.Subscriptions = append(subscribe.Subscriptions, mqtt.Subscription{Filter: filter})
+	}
+	connect(t, at, anna("app")).ask(subscribe, 1)
+	sensor := connect(t, at, anna("sensor"))
+	id := begin(t, traces, trace.Request{Topic: "#"})
+	const near = "nobody has subscribed; the nearest filters: "
+	for name, want := range map[string]string{
+		"house/temp":   "to app",
+		"jobs":         "to a member of $share/g/jobs",
+		"House/Temp":   near + "'house/temp'",
+		"house/door":   near + "'+/house/door', 'house/temp'",
+		"garden/x/y/z": "nobody has subscribed",
+	} {
+		sensor.ask(&mqtt.Publish{Topic: []byte(name), QoS: 1, PacketID: 1}, 1)
+		want = "T Routed message of sensor ('" + name + "'): " + want + "\n"
+		if got := lines(t, traces, id); !strings.Contains(got, want) {
+			t.Errorf("got\n%s\nwant the line\n%s", got, want)
 		}
 	}
 }

@@ -30,6 +30,8 @@ func (r *Record) line() string {
 			because(r.Reason)
 	case r.Event == EventDropped:
 		s = fmt.Sprintf("Dropped message for %s ('%s')", name, r.Topic) + because(r.Reason)
+	case r.Event == EventRouted:
+		s = fmt.Sprintf("Routed message of %s ('%s')", name, r.Topic) + because(r.Reason)
 	case r.Event == EventDisconnected:
 		s = name + " is disconnected" + because(r.Reason)
 	case r.Event == EventRefused:

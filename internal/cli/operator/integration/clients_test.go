@@ -54,6 +54,17 @@ func TestClientsSaysWhoIsThereAndWhyOthersHaveLeft(t *testing.T) {
 	}
 }
 
+func TestAClientIsShownWithTheFiltersThatHaveNeverMatched(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	s.run("sub", "-i", "app", "-c", "-t", "house/temp", "-t", "house/tmp", "-E")
+	s.run("pub", "-q", "1", "-t", "house/temp", "-m", "21")
+	const want = "\nNEVER MATCHED SINCE THE BROKER STARTED\nhouse/tmp\n\n"
+	if out := s.ask("clients", "app"); !strings.Contains(out, want) {
+		t.Errorf("got\n%s", out)
+	}
+}
+
 func TestAClientIsShownWithAllThatIsKnownAboutIt(t *testing.T) {
 	t.Parallel()
 	s := start(t)
