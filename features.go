@@ -357,7 +357,7 @@ func aclRefreshFeature(v *services) feature {
 }
 
 func presenceFeature(v *services) feature {
-	f := presence.New(v.broker, v.reasons)
+	f := presence.New(v.broker)
 	return feature{Part: f, routes: f.Routes, problems: f.Problems, addHooks: f.AddHooks}
 }
 

@@ -38,6 +38,8 @@ const (
 	invalid
 	kinds
 	ofAWS = kinds // all those in the form of AWS IoT
+	// unsubscribedTopic stands for the events of the kind dropped that only the profile emqx gets.
+	unsubscribedTopic = kinds + 1
 )
 
 // eventNames has the topic and the name of each kind of event. EMQX has the same, but for those

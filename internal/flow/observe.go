@@ -1,9 +1,11 @@
 package flow
 
 import (
+	"strings"
 	"sync"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/mqtt"
@@ -19,6 +21,9 @@ func (e *events) addHooks(o *broker.Options, w *wanted) {
 			Subscribed: e.subscribed, Unsubscribed: e.unsubscribed, Denied: e.denied,
 		})
 		o.Dropping = e.dropped
+	}
+	if w.some.has(unsubscribedTopic) {
+		o.Routed = e.routed
 	}
 	if !w.some.has(delivered) && !w.some.has(acked) {
 		return
@@ -56,7 +61,10 @@ func (e *events) refused(c *broker.Client, cause error) {
 
 func (e *events) disconnected(c *broker.Client, cause error) {
 	why := e.s.o.Reasons.OfEnd(cause).Cause
-	e.tell(disconnected, c, Keys{"reason": why, "disconnected_at": clock.Now().UnixMilli()})
+	e.tell(disconnected, c, Keys{
+		"reason": why, lang.ReasonOfEMQX: reason.WordOfEMQX(c, cause),
+		"disconnected_at": clock.Now().UnixMilli(),
+	})
 	e.disconnectedAWS(c, cause, why)
 }
 
@@ -94,6 +102,31 @@ func (e *events) dropped(key string, cause broker.DropCause, topic, from string)
 			fields["from_clientid"] = from
 		}
 		e.tellIn(tenant, k, nil, fields)
+	}
+}
+
+// routed makes EMQX's event for a message that nobody has subscribed to. As there, flows and
+// streams are no subscribers.
+func (e *events) routed(r broker.Routed) {
+	if r.HasOthers {
+		return
+	}
+	for range r.Groups() {
+		return
+	}
+	for s := range r.Sessions() {
+		isObserver := strings.HasPrefix(s.ID(), mailboxIDs) ||
+			strings.HasPrefix(s.ID(), broker.LogIDs)
+		if !isObserver {
+			return
+		}
+	}
+	topic, tenant := string(r.Topic), tenantOf(r.Publisher)
+	if e.wanted().about(unsubscribedTopic, tenant, topic) {
+		e.tell(dropped, r.Publisher, Keys{
+			"topic": topic, "payload": string(r.Payload), "qos": r.QoS,
+			"reason": lang.NoSubscribers,
+		})
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/uniomq/unio/internal/flow/lang"
+	"github.com/uniomq/unio/internal/flow/lang/escape"
 	"github.com/uniomq/unio/internal/flow/sink"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -58,7 +59,7 @@ func (publishing) Action(t sink.Table) sink.Action {
 		return nil
 	}
 	p := &publisher{
-		topic: t.Template("topic", o.Topic), content: o.ContentType,
+		topic: t.Template("topic", o.Topic).As(escape.Topic), content: o.ContentType,
 		users: make(map[string]*lang.Template), names: slices.Sorted(maps.Keys(o.Users)),
 	}
 	if qos, ok := o.QoS.(int64); ok && qos >= -1 && qos <= 2 {
@@ -125,7 +126,7 @@ func (*publisher) Most() int { return 100 }
 // Make implements sink.Action. A record is a *store.Message.
 func (p *publisher) Make(m *lang.Message, o lang.Output) (sink.Record, error) {
 	name, err := p.topic.Append(nil, o)
-	if err != nil && p.isTombstone(m) {
+	if err != nil && !errors.Is(err, lang.ErrMissing) && p.isTombstone(m) {
 		return nil, errTombstone
 	}
 	if err != nil {

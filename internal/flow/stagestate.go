@@ -54,7 +54,8 @@ func (f *running) fingerprint() string {
 	if f.Mode.KeysByTopic() {
 		key = ""
 	}
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %s %q %s %d", f.SQL, f.Statement.Profile(), key,
+	dialect := f.Statement.Profile().Dialect()
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %s %q %s %d", f.SQL, dialect, key,
 		f.Mode.Name(), f.Mode.Window.Milliseconds()))
 	return string(sum[:12])
 }

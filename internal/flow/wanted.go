@@ -6,6 +6,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/topic"
 )
 
@@ -62,8 +63,12 @@ func wantedBy(flows map[string]*running) *wanted {
 			var asked eventSet
 			for _, filter := range f.Statement.Topics() {
 				tenant, rest := broker.SplitTenant(broker.TenantPrefix(owner) + filter)
-				w.add(tenant, eventsOf(rest))
-				asked |= eventsOf(rest)
+				selected := eventsOf(rest)
+				if selected.has(dropped) && f.Statement.Profile() == lang.EMQX {
+					selected |= 1 << unsubscribedTopic
+				}
+				w.add(tenant, selected)
+				asked |= selected
 			}
 			if asked&aboutMessages == 0 {
 				continue

@@ -41,8 +41,6 @@ type event struct {
 type eventPublisher struct {
 	// broker is the MQTT broker of this node.
 	broker *broker.Broker
-	// reasons turns the cause of a disconnect into the reason that the event names.
-	reasons *reason.Finder
 	// queue holds the events that wait to be published.
 	queue pipe.Pipe[event]
 	// lost counts the events that did not fit into the queue, or that the broker refused.
@@ -121,7 +119,7 @@ func (e *eventPublisher) publish(node string, ev event) error {
 		fields["clean_start"] = c.CleanStart
 	} else {
 		kind = "disconnected"
-		fields["reason"] = e.reasons.OfEnd(ev.cause).Cause
+		fields["reason"] = reason.WordOfEMQX(c, ev.cause)
 		fields["disconnected_at"] = at
 	}
 	payload, err := json.Marshal(fields)

@@ -21,7 +21,6 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/cluster/fanout"
-	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -67,11 +66,11 @@ type Part struct {
 }
 
 // New returns the Part for a broker.
-func New(b *broker.Broker, reasons *reason.Finder) *Part {
+func New(b *broker.Broker) *Part {
 	p := &Part{
 		roster: roster{clients: map[string]int{}, followers: map[*follower]bool{}},
 		states: statePublisher{broker: b, nodeCounts: map[string]int{}},
-		events: eventPublisher{broker: b, reasons: reasons},
+		events: eventPublisher{broker: b},
 	}
 	p.states.roster = &p.roster
 	p.repeater.states = &p.states

@@ -11,7 +11,7 @@ import (
 
 func TestASlowReaderGetsASnapshot(t *testing.T) {
 	t.Parallel()
-	r, slow := &New(nil, nil).roster, new(follower)
+	r, slow := &New(nil).roster, new(follower)
 	r.takeChanges(slow)
 	for i := range 2*maxPending + 1 {
 		r.apply(change{"a", i%2 == 0})
@@ -28,7 +28,7 @@ func TestAClientIsPresentWhileAnyNodeHasIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = b.Shutdown(t.Context()) }()
-	s := &New(b, nil).states
+	s := &New(b).states
 	nodes := []rosterCopy{{s, map[string]bool{}, nil, false}, {s, map[string]bool{}, nil, false}}
 	for i := range nodes {
 		nodes[i].apply(update{Changes: []change{{"a", true}}})
@@ -44,7 +44,7 @@ func TestAClientIsPresentWhileAnyNodeHasIt(t *testing.T) {
 
 func TestAClientStaysPresentWhileItsSessionMoves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, c := New(nil, nil), &broker.Client{ID: "a"}
+		p, c := New(nil), &broker.Client{ID: "a"}
 		p.onConnectionChange(c, true, nil)
 		p.onConnectionChange(c, false, broker.ErrHandedOver)
 		for _, want := range []int{1, 0} {
@@ -58,7 +58,7 @@ func TestAClientStaysPresentWhileItsSessionMoves(t *testing.T) {
 
 func TestAFloodOfConnectionsCostsOnlyItsTenantEvents(t *testing.T) {
 	t.Parallel()
-	p := New(nil, nil) // It has not started, so all events wait.
+	p := New(nil) // It has not started, so all events wait.
 	p.events.queuedTenantBytes.SetSize(maxTenantBytes)
 	connect := func(tenant string, times int) {
 		c := &broker.Client{ID: "a", Tenant: &broker.Tenant{Name: tenant}}

@@ -52,7 +52,7 @@ invalid.`,
 	fs.StringVarP(&ev.message.Topic, "topic", "t", "", "the `TOPIC` of the message")
 	fs.StringVarP(&ev.payload, "message", "m", "", "the `PAYLOAD` of the message")
 	fs.StringVarP(&ev.file, "file", "f", "", "read the payload from `FILE`; - is standard input")
-	fs.StringVar(&ev.profile, "profile", "emqx", "use the SQL dialect `PROFILE`: emqx or aws")
+	fs.StringVar(&ev.profile, "profile", "", "give the results of another `PROFILE`: emqx or aws")
 	fs.StringVar(&ev.template, "template", "",
 		"print `TEXT` with its placeholders, such as ${payload.temp}, instead of JSON")
 	fs.StringVarP(&ev.message.ClientID, "id", "i", "", "the client `ID` of the publisher")

@@ -142,7 +142,7 @@ func warnOfCut(cmd *cobra.Command, at string) {
 func warnOfOmissions(cmd *cobra.Command, header http.Header) {
 	if n, _ := strconv.Atoi(header.Get("Unio-Skipped")); n > 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: min, max, avg and sum have left out values that "+
-			"are not numbers: %d. For a number in quotes, write float(...).\n", n)
+			"are not numbers: %d.\n", n)
 	}
 	if n, _ := strconv.Atoi(header.Get("Unio-Failed")); n > 0 {
 		first, _ := url.PathUnescape(header.Get("Unio-Failure")) // The broker has escaped it.

@@ -13,6 +13,8 @@ func TestAModeComputesWithNumbersOrSaysWhyNot(t *testing.T) {
 	const deadband, window = "changes = true\ndeadband = 0.5", "window = '1m'"
 	bare, fields := []string{"21.5", "21.6\n", "22.5"}, []string{`{"t":10}`, `{"t":30}`}
 	quoted := []string{`{"t":"1"}`, `{"t":"1.1"}`}
+	ids := []string{`{"t":"007"}`, `{"t":"007 "}`}
+	mixed := []string{`{"t":10}`, `{"t":"20"}`, `{"t":30}`, `{"t":"40"}`}
 	for _, c := range []struct {
 		selected, mode, template string
 		payloads                 []string
@@ -21,7 +23,9 @@ func TestAModeComputesWithNumbersOrSaysWhyNot(t *testing.T) {
 		{"payload", deadband, "${payload}", bare, `"21.5", "22.5"`, ""},
 		{"payload", window, "${payload.max}", bare, `"22.5"`, ""},
 		{"payload.t", window, "${payload.t.avg} ${payload.last.t}", fields, `"20 30"`, ""},
-		{"payload.t AS t", deadband, "${t}", quoted, `"1", "1.1"`, "float"},
+		{"payload.t AS t", deadband, "${t}", quoted, `"1"`, ""},
+		{"payload.t AS t", deadband, "${t}", ids, `"007", "007 "`, ""},
+		{"payload.t AS t", window, "${t.avg}", mixed, `"25"`, ""},
 		{"payload", window, "${count}", fields, `"2"`, "select its fields"},
 		{"*", "changes = true", "${payload}", []string{"1", "1"}, `"1", "1"`, "each result"},
 	} {

@@ -101,7 +101,7 @@ func (c *compiler) rows(tree *syntax.Statement) (named []syntax.Item) {
 		}
 		column := c.keep(x)
 		column.read = notingLack(column.read)
-		if item.Alias != nil && c.profile == syntax.EMQX {
+		if item.Alias != nil && c.profile.Dialect() == syntax.EMQX {
 			c.names = append(c.names, alias{item.Alias, column})
 		}
 		name := "value"
@@ -245,7 +245,8 @@ func (c *compiler) aggregate(x *syntax.Call) expression {
 func (c *compiler) operands(a *aggregation) expression {
 	var keys []expression
 	for _, key := range a.keys {
-		if key.Alias != nil && c.profile == syntax.EMQX { // The alias may hide a name in the key.
+		// The alias may hide a name in the key.
+		if key.Alias != nil && c.profile.Dialect() == syntax.EMQX {
 			keys = append(keys, c.named(key.Expr.Pos(), key.Alias, len(c.names)))
 		} else {
 			keys = append(keys, c.expression(key.Expr))

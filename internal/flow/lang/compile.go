@@ -334,6 +334,9 @@ func (c *compiler) path(name *syntax.Name, keys []string) expression {
 	switch {
 	case c.isRecordField(name.Name):
 		return members(func(e *env) value.Value { return e.m.Fields }, path)
+	case name.Name == "reason":
+		c.checkField(name)
+		return members(func(e *env) value.Value { return e.m.reason(e.Profile) }, keys)
 	case get != nil:
 		c.checkField(name)
 		return members(func(e *env) value.Value { return get(e.m) }, keys)
@@ -424,9 +427,11 @@ func (c *compiler) star() expression {
 		}
 	case c.item != nil:
 		item := c.item
-		return func(e *env) value.Value { return e.Put(e.m.all(), item.path, item.read(e)) }
+		return func(e *env) value.Value {
+			return e.Put(e.m.all(e.Profile), item.path, item.read(e))
+		}
 	default:
-		return func(e *env) value.Value { return e.m.all() }
+		return func(e *env) value.Value { return e.m.all(e.Profile) }
 	}
 }
 
@@ -509,7 +514,7 @@ func (e *env) call(
 		v, wrong := e.Convert(wants[i], arg(e))
 		if wrong != "" {
 			e.stack = e.stack[:first]
-			if e.Profile == syntax.EMQX {
+			if e.Profile.Dialect() == syntax.EMQX {
 				e.fail(p, f.Name+": "+wrong+", not "+v.Kind().String())
 			}
 			return value.Value{}
@@ -524,7 +529,7 @@ func (e *env) call(
 	v, wrong := f.Call(&e.Env, e.stack[first:])
 	e.stack = e.stack[:first]
 	if wrong != "" {
-		if e.Profile == syntax.EMQX {
+		if e.Profile.Dialect() == syntax.EMQX {
 			e.fail(p, f.Name+": "+wrong)
 		}
 		return value.Value{}

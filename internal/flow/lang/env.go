@@ -138,7 +138,7 @@ func (e *env) member(v value.Value, key string) value.Value {
 // opened returns what a text is in JSON, in the profile emqx. It is an error if the text is the
 // payload, and is not JSON.
 func (e *env) opened(v value.Value) value.Value {
-	if v.Kind() != value.Text || e.Profile != syntax.EMQX {
+	if v.Kind() != value.Text || e.Profile.Dialect() != syntax.EMQX {
 		return v
 	}
 	inner := e.m.Parse(v.Text())

@@ -141,3 +141,23 @@ func (m *Message) ReadEvent() {
 		m.Payload, _ = hex.DecodeString(digits.Text()) // the broker has written them
 	}
 }
+
+// ReasonOfEMQX is the field of an event with EMQX's word for its reason. The profile emqx has it as
+// the attribute reason, and SELECT * does not show it under its own name.
+const ReasonOfEMQX = "emqx_reason"
+
+// NoSubscribers is the reason of the event about a message that no client has subscribed to. Only
+// the profile emqx takes that for a drop.
+const NoSubscribers = "no_subscribers"
+
+func (m *Message) isOnlyForEMQX() bool {
+	return m.Event == "message.dropped" && m.Fields.Get("reason").Text() == NoSubscribers
+}
+
+// reason returns the attribute reason in the words of a profile.
+func (m *Message) reason(p Profile) value.Value {
+	if word := m.Fields.Get(ReasonOfEMQX); p == EMQX && word.Defined() {
+		return word
+	}
+	return m.Fields.Get("reason")
+}

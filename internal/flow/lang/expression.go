@@ -300,7 +300,7 @@ func (c *compiler) selection(items []syntax.Item, single bool) selection {
 		}
 		col := column{path: c.nameOf(item)}
 		c.steps += 2 + len(col.path[0])/8 // it is compared with other names
-		if c.profile == syntax.EMQX && c.element == nil && item.Alias != nil {
+		if c.profile.Dialect() == syntax.EMQX && c.element == nil && item.Alias != nil {
 			v := c.keep(item.Expr) // the rest of the statement can use the name
 			c.names = append(c.names, alias{col.path, v})
 			col.read = v.read
@@ -356,7 +356,7 @@ func (c *compiler) nameOf(item syntax.Item) []string {
 	case *syntax.Variable:
 		return []string{x.Name}
 	case *syntax.Literal:
-		if x.Value.Kind() == value.Text && c.profile == syntax.EMQX {
+		if x.Value.Kind() == value.Text && c.profile.Dialect() == syntax.EMQX {
 			return []string{x.Value.Text()}
 		}
 	}

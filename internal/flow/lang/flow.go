@@ -1,13 +1,14 @@
 // Package lang is the language of flows: SQL over messages. A statement says which messages it is
 // about, and what it makes of each of them.
 //
-//	s, err := flow.Parse(`SELECT payload.temp AS t FROM "plant/#" WHERE t > 30`, flow.EMQX)
+//	s, err := flow.Parse(`SELECT payload.temp AS t FROM "plant/#" WHERE t > 30`, flow.Unio)
 //	if s.Match(m) {
 //		err = s.Run(m, func(o flow.Output) error { ... })
 //	}
 //
-// Statements have the syntax and the rules of AWS IoT or of EMQX, by their [Profile]. Package
-// syntax reads them, package value has the values, and package function the functions.
+// Statements have the syntax and the rules of AWS IoT or of EMQX, by their [Profile]. What
+// comments say of the profile emqx holds for the default too, unless they name both. Package syntax
+// reads statements, package value has the values, and package function the functions.
 //
 // The package does no I/O, starts no goroutine and reads no clock. Statements and Templates never
 // change, so many goroutines may use them. A [Message] belongs to one goroutine at a time. It keeps
@@ -31,7 +32,8 @@ type Profile = syntax.Profile
 
 // The profiles.
 const (
-	EMQX = syntax.EMQX // the default
+	Unio = syntax.Unio // the default
+	EMQX = syntax.EMQX
 	AWS  = syntax.AWS
 )
 
@@ -146,6 +148,9 @@ func (s *Statement) Match(m *Message) bool {
 
 // Check does the same as Match, and says why a condition cannot be decided.
 func (s *Statement) Check(m *Message) (matches bool, err error) {
+	if m.Event != "" && s.profile != EMQX && m.isOnlyForEMQX() {
+		return false, nil
+	}
 	if s.where == nil {
 		return true, nil
 	}

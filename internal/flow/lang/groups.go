@@ -140,8 +140,8 @@ func (g *Groups) addSample(m *Message, operands []value.Value) error {
 	s := sample{keys: string(text), stats: make([]statistics, len(a.functions))}
 	for i, function := range a.functions {
 		v := arguments[i]
-		if v.Kind() == value.Text && function != "count" && m.IsPayload(v.Text()) {
-			v = bareValue(m, v)
+		if v.Kind() == value.Text && function != "count" {
+			v = m.valueOfText(v)
 		}
 		switch f := v.Float(); {
 		case !v.Defined():
@@ -158,12 +158,21 @@ func (g *Groups) addSample(m *Message, operands []value.Value) error {
 	return nil
 }
 
-// bareValue returns the value of a payload such as 21.5 or nan, and otherwise its text.
-func bareValue(m *Message, text value.Value) value.Value {
-	if root := m.root(); root.Kind() != value.Undefined {
-		return root
+// valueOfText returns the value of a payload such as 21.5 or nan, or the number in a text such as
+// "21.5". Any other text stays as it is.
+func (m *Message) valueOfText(text value.Value) value.Value {
+	v := text
+	if m.IsPayload(text.Text()) && m.root().Kind() != value.Undefined {
+		v = m.root()
 	}
-	return text
+	if v.Kind() != value.Text {
+		return v
+	}
+	m.Budget.Spend(8)
+	if number := value.Measurement(v.Text()); number.IsNumber() {
+		return number
+	}
+	return v
 }
 
 // Commit adds the message of the last Evaluate. It returns why the argument of an aggregate has

@@ -260,13 +260,22 @@ func (m *Message) Attribute(name string) value.Value {
 }
 
 // all returns all attributes as an object.
-func (m *Message) all() value.Value {
+func (m *Message) all(p Profile) value.Value {
 	b := value.Builder{Budget: &m.Budget}
 	b.Grow(len(attributes) + 1)
 	for _, a := range attributes {
 		b.Set(a.name, a.get(m))
 	}
-	b.Merge(m.Fields)
+	if !m.Fields.Get(ReasonOfEMQX).Defined() {
+		b.Merge(m.Fields)
+		return b.Object()
+	}
+	for name, field := range m.Fields.Members() {
+		if name != ReasonOfEMQX {
+			b.Set(name, field)
+		}
+	}
+	b.Set("reason", m.reason(p))
 	return b.Object()
 }
 

@@ -15,22 +15,8 @@ type operation func(e *env, a, b value.Value) (result value.Value, wrong string)
 
 // operations are the operators of a profile.
 var operations = map[Profile]map[string]operation{
-	syntax.EMQX: {
-		"=":   equal,
-		"!=":  unequal,
-		"<":   ordered("<"),
-		"<=":  ordered("<="),
-		">":   ordered(">"),
-		">=":  ordered(">="),
-		"=~":  matchTopic,
-		"||":  join,
-		"+":   add,
-		"-":   arithmetic(subtract, (*big.Int).Sub),
-		"*":   arithmetic(multiply, (*big.Int).Mul),
-		"/":   arithmetic(divide, nil),
-		"div": arithmetic(divideInts, function.Dividing((*big.Int).Quo)),
-		"%":   remainder,
-	},
+	syntax.Unio: operationsOfEMQX,
+	syntax.EMQX: operationsOfEMQX,
 	syntax.AWS: {
 		"=":   equalAWS,
 		"!=":  unequalAWS,
@@ -47,6 +33,23 @@ var operations = map[Profile]map[string]operation{
 		"div": arithmetic(divideInts, function.Dividing((*big.Int).Quo)),
 		"%":   remainder,
 	},
+}
+
+var operationsOfEMQX = map[string]operation{
+	"=":   equal,
+	"!=":  unequal,
+	"<":   ordered("<"),
+	"<=":  ordered("<="),
+	">":   ordered(">"),
+	">=":  ordered(">="),
+	"=~":  matchTopic,
+	"||":  join,
+	"+":   add,
+	"-":   arithmetic(subtract, (*big.Int).Sub),
+	"*":   arithmetic(multiply, (*big.Int).Mul),
+	"/":   arithmetic(divide, nil),
+	"div": arithmetic(divideInts, function.Dividing((*big.Int).Quo)),
+	"%":   remainder,
 }
 
 // alike makes two values comparable as EMQX does: a text is a number beside a number, and booleans
@@ -148,21 +151,13 @@ func unequalAWS(e *env, a, b value.Value) (value.Value, string) {
 func orderedAWS(op string) operation {
 	orders := orders[op]
 	return func(e *env, a, b value.Value) (value.Value, string) {
-		a, known := e.numberAWS(a)
-		b, also := e.numberAWS(b)
+		a, known := e.NumberOf(a)
+		b, also := e.NumberOf(b)
 		if !known || !also {
 			return value.Value{}, ""
 		}
 		return value.OfBool(orders.have(e.Compare(a, b))), ""
 	}
-}
-
-// numberAWS returns the number that a value is for AWS, which reads it from a text, too.
-func (e *env) numberAWS(v value.Value) (value.Value, bool) {
-	if v.Kind() == value.Text {
-		return e.ParseNumber(v.Text())
-	}
-	return v, v.IsNumber()
 }
 
 func matchTopic(e *env, a, b value.Value) (value.Value, string) {
@@ -188,8 +183,14 @@ func join(e *env, a, b value.Value) (value.Value, string) {
 	}
 }
 
-// add adds numbers. If one value is a text, it makes one text of both.
+// add adds numbers. If one value is a text, it makes one text of both. In the default profile, a
+// text that spells a number is that number beside another one, as in a comparison.
 func add(e *env, a, b value.Value) (value.Value, string) {
+	if e.Profile == syntax.Unio && a.IsNumber() != b.IsNumber() {
+		if x, y, wrong := e.alike(a, b); wrong == "" && x.IsNumber() && y.IsNumber() {
+			a, b = x, y
+		}
+	}
 	switch {
 	case a.Kind() == value.Int && b.Kind() == value.Int:
 		x, y := a.Int(), b.Int()
@@ -223,10 +224,8 @@ func arithmetic(
 	f func(a, b value.Value) (value.Value, string), exact func(z, x, y *big.Int) *big.Int,
 ) operation {
 	return func(e *env, a, b value.Value) (value.Value, string) {
-		if e.Profile == syntax.AWS {
-			a, _ = e.numberAWS(a)
-			b, _ = e.numberAWS(b)
-		}
+		a, _ = e.NumberOf(a)
+		b, _ = e.NumberOf(b)
 		if !a.IsNumber() || !b.IsNumber() {
 			return value.Value{}, "expected numbers on both sides of the operator"
 		}

@@ -19,7 +19,7 @@ const allSeparators = "/."
 // separatorsOf returns the separators for the templates of a statement, whose text may be empty.
 func separatorsOf(text string, profile Profile) separators {
 	all := separators{}
-	if profile == EMQX { // otherwise it is a field of the payload
+	if profile.Dialect() == EMQX { // otherwise it is a field of the payload
 		all["topic"] = allSeparators
 	}
 	s, err := syntax.Parse(text, profile)
@@ -30,11 +30,11 @@ func separatorsOf(text string, profile Profile) separators {
 		all.set("@"+v.Name, v.Expr)
 	}
 	for _, item := range append(s.Foreach, s.Items...) {
-		if _, spread := item.Expr.(*syntax.Spread); spread && profile == EMQX {
+		if _, spread := item.Expr.(*syntax.Spread); spread && profile.Dialect() == EMQX {
 			// its members replace those before it
 			maps.DeleteFunc(all, func(name, _ string) bool { return !strings.HasPrefix(name, "@") })
 		}
-		if len(item.Alias) == 1 && profile == EMQX {
+		if len(item.Alias) == 1 && profile.Dialect() == EMQX {
 			all.set(item.Alias[0], item.Expr)
 		}
 	}

@@ -1,6 +1,9 @@
 package lang
 
 import (
+	"bytes"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -18,6 +21,9 @@ import (
 //
 // Values are escaped for the syntax of the text, except in ${raw(x)}. A template that looks like
 // JSON has that syntax by itself. [Template.As] names another one.
+//
+// In the default profile a missing value is null in JSON, and an error in a topic or another
+// address.
 type Template struct {
 	profile Profile
 	parts   []part
@@ -31,10 +37,11 @@ type Template struct {
 
 // part is some text, or what a placeholder stands for.
 type part struct {
-	text string
-	read expression // nil: the text
-	raw  bool
-	slot escape.Slot
+	text   string
+	read   expression // nil: the text
+	raw    bool
+	source string // This is the placeholder as it is written.
+	slot   escape.Slot
 }
 
 // ParseTemplate reads a template.
@@ -61,7 +68,7 @@ func parseTemplate(
 		// the value is that which the statement works with
 		c.variables[name] = variable{read: func(e *env) value.Value { return v.read(&e.m.env) }}
 	}
-	if profile == syntax.EMQX {
+	if profile.Dialect() == syntax.EMQX {
 		c.element = func(e *env) value.Value { return e.output }
 	}
 	t := &Template{profile: profile}
@@ -77,6 +84,7 @@ func parseTemplate(
 		if err != nil {
 			return nil, err
 		}
+		p.source = text[at+len(before) : end]
 		t.parts, at = append(t.parts, p), end
 	}
 	t.needs, t.births, t.shadows = c.needs, c.sparkplug, c.shadows
@@ -136,7 +144,7 @@ func (c *compiler) placeholder(at int, meant separators) (p part, end int, err e
 		return part{text: "$"}, at + len("$}"), nil
 	}
 	match := plainName.FindStringSubmatch(c.text[at:])
-	if match != nil && c.profile == syntax.EMQX {
+	if match != nil && c.profile.Dialect() == syntax.EMQX {
 		name := match[1] + match[2]
 		p.read, p.raw, p.slot.Separators = c.element, strings.Contains(match[0], "("), meant[name]
 		if name != "" {
@@ -166,14 +174,32 @@ func (t *Template) Append(dst []byte, o Output) ([]byte, error) {
 	e := t.begin(o)
 	start := len(dst)
 	w := t.syntax.Writer(start)
-	var err error
+	skipsQuote := false
 	for _, p := range t.parts {
 		if p.read == nil {
+			if skipsQuote {
+				p.text, skipsQuote = p.text[len(`"`):], false
+			}
 			dst = append(dst, p.text...)
 			continue
 		}
-		v, from := p.read(e), len(dst)
-		if err = e.err(); err == nil {
+		v := p.read(e)
+		err := e.err()
+		if err == nil && t.profile == Unio && !v.Defined() {
+			switch {
+			case t.isInJSON(e, p.slot):
+				skipsQuote = v.Kind() == value.Undefined && p.slot.IsWholeString() &&
+					bytes.HasSuffix(dst, []byte(`"`))
+				v = value.OfNull()
+			case t.syntax.IsAddress():
+				err = fmt.Errorf("%w: %.100s", ErrMissing, p.source)
+			}
+		}
+		if skipsQuote {
+			dst = dst[:len(dst)-len(`"`)]
+		}
+		from := len(dst)
+		if err == nil {
 			dst, err = e.AppendText(dst, v)
 		}
 		if err == nil && !p.raw {
@@ -188,6 +214,18 @@ func (t *Template) Append(dst []byte, o Output) ([]byte, error) {
 	}
 	o.m.written += len(dst) - start
 	return dst, nil
+}
+
+// ErrMissing says that a placeholder in a topic or another address has no value.
+var ErrMissing = errors.New("a placeholder in the address has no value for this message")
+
+// isInJSON reports whether a placeholder stands in JSON, which may be a part of the template.
+func (t *Template) isInJSON(e *env, slot escape.Slot) bool {
+	if t.syntax == escape.JSON {
+		return true
+	}
+	e.Spend(len(slot.Outline) / 8)
+	return t.syntax != nil && slot.IsInJSON()
 }
 
 // Texts returns the text before each placeholder, and the one after the last.

@@ -65,29 +65,48 @@ func (c *compiler) timeBucket(x *syntax.Call) expression {
 	}
 	step, p := period.Milliseconds(), c.place(x.Pos())
 	return func(e *env) value.Value {
-		at := timestamp(e)
-		if len(args) == 2 && looksLikeSeconds(at) {
-			// This fails in the profile aws too, where a missing key would cause no warning.
-			return e.fail(p, "time_bucket: the time looks like seconds since 1970: expected "+
-				"milliseconds, as in round(payload.ts * 1000)")
+		given := timestamp(e)
+		at, ok := e.millisecondsOf(given)
+		if !ok {
+			return e.wrong(p, "time_bucket: expected a time since 1970, in seconds or a smaller "+
+				"unit, not "+given.Kind().String())
 		}
-		if at.Kind() != value.Int || at.Int() < 0 {
-			return e.wrong(p, "time_bucket: expected milliseconds since 1970, not "+
-				at.Kind().String())
-		}
-		start := time.UnixMilli(at.Int() - at.Int()%step).UTC()
+		start := time.UnixMilli(at - at%step).UTC()
 		if zone != nil {
 			e.Spend(int(period / (24 * time.Hour))) // A long interval has many changes of clocks.
-			start = localStart(time.UnixMilli(at.Int()).In(zone), period)
+			start = localStart(time.UnixMilli(at).In(zone), period)
 		}
 		return value.OfText(start.Format(time.RFC3339))
 	}
 }
 
-// looksLikeSeconds reports whether a number is a time from 2001 to 2096 in seconds since 1970. In
-// milliseconds it would be in January or February 1970.
-func looksLikeSeconds(at value.Value) bool {
-	return at.IsNumber() && at.Float() >= 1e9 && at.Float() < 4e9
+// millisecondsOf converts a time since 1970. Its unit is the one in which it lies between 1973 and
+// 5138: seconds, milliseconds, microseconds or nanoseconds. A smaller number is in milliseconds.
+func (e *env) millisecondsOf(v value.Value) (milliseconds int64, ok bool) {
+	if v.Kind() == value.Text {
+		v, ok = e.ParseNumber(v.Text())
+		if !ok {
+			return 0, false
+		}
+	}
+	size := v.Float()
+	if !v.IsNumber() || size < 0 || size >= 1<<63 {
+		return 0, false
+	}
+	whole := int64(size)
+	if v.Kind() == value.Int {
+		whole = v.Int() // A float has too few digits for nanoseconds.
+	}
+	switch {
+	case size >= 1e17:
+		return whole / 1e6, true
+	case size >= 1e14:
+		return whole / 1e3, true
+	case size >= 1e11 || size < 1e8:
+		return whole, true
+	default:
+		return whole * 1e3, true // Intervals begin at whole seconds.
+	}
 }
 
 // localStart returns the start of the interval of a time, by the clocks of its zone.

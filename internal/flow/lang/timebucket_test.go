@@ -114,18 +114,20 @@ func TestAWrongZoneOfTimeBucketIsExplained(t *testing.T) {
 	}
 }
 
-func TestTimesInSecondsFailInsteadOfMakingARowOf1970(t *testing.T) {
-	all := []reading{{"t", `{"ts": 1792000000}`, 1}, {"t", `{"ts": 1792100000.25}`, 2}}
-	for profile, ts := range map[lang.Profile]string{lang.EMQX: "payload.ts", lang.AWS: "ts"} {
-		for argument, want := range map[string]string{
-			ts:                         "2 failed, 0 skipped",
-			ts + ", 'UTC'":             "2 failed, 0 skipped",
-			"round(" + ts + " * 1000)": `"2026-10-14T00:00:00Z",1 | "2026-10-15T00:00:00Z",1`,
-			"86400000":                 `"1970-01-02T00:00:00Z",2`,
+func TestTheUnitOfATimeFollowsFromItsSize(t *testing.T) {
+	const day = `"2026-10-14T00:00:00Z",1`
+	for profile, ts := range map[lang.Profile]string{lang.Unio: "payload.ts", lang.AWS: "ts"} {
+		for number, want := range map[string]string{
+			"1792000000": day, "1792000000.25": day, `"1792000000"`: day, "1792000000000": day,
+			"1792000000000000": day, "1792022399999999999": day,
+			"86400000": `"1970-01-02T00:00:00Z",1`,
 		} {
-			sql := fmt.Sprintf("SELECT count(*) FROM '#' GROUP BY time_bucket('1d', %s)", argument)
-			if got := aggregate(t, sql, profile, all); got != "time_bucket,count | "+want {
-				t.Errorf("%s: got %s, want %s", sql, got, want)
+			all := []reading{{"t", `{"ts": ` + number + `}`, 1}}
+			for _, arguments := range []string{ts, ts + ", 'UTC'"} {
+				sql := "SELECT count(*) FROM '#' GROUP BY time_bucket('1d', " + arguments + ")"
+				if got := aggregate(t, sql, profile, all); got != "time_bucket,count | "+want {
+					t.Errorf("%s for %s: got %s, want %s", sql, number, got, want)
+				}
 			}
 		}
 	}

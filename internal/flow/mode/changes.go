@@ -91,8 +91,9 @@ func differ(x, y Packed, within tolerance) bool {
 		return false
 	}
 	a, b, deadband := x.number(), y.number(), within.deadband
-	if deadband > 0 && y.equalsText(within.bareNumber) {
-		a, b = x.numberInText(), y.numberInText()
+	if deadband > 0 {
+		isBare := y.equalsText(within.bareNumber)
+		a, b = x.measurement(isBare), y.measurement(isBare)
 	}
 	if !a.IsNumber() || !b.IsNumber() {
 		return true

@@ -24,26 +24,25 @@ func IsNumberText(text []byte) bool {
 	return mayBeNumber && numberText.Match(text)
 }
 
-// numberInText returns the number that a string spells. For anything else it is not a number.
-func (p Packed) numberInText() value.Value {
-	if p.tag() != tagText || !IsNumberText(p[1:]) {
-		return value.Value{}
-	}
-	digits := bytes.TrimSpace(p[1:])
-	return value.OfDigits(string(digits), !bytes.ContainsAny(digits, ".eE"))
-}
-
 // equalsText reports whether a value is a string with this text, which is not empty.
 func (p Packed) equalsText(text []byte) bool {
 	return len(text) > 0 && p.tag() == tagText && bytes.Equal(p[1:], text)
 }
 
-// numberOf returns the number that a part of the input's value stands for.
-func (in *Input) numberOf(p Packed) value.Value {
-	if p.equalsText(in.BareNumber) {
-		return p.numberInText()
+// measurement returns the number that a value is, or that it spells as a string. With isBare the
+// string is a whole payload, which is JSON without quotes and so never an id.
+func (p Packed) measurement(isBare bool) value.Value {
+	switch {
+	case p.tag() != tagText:
+		return p.number()
+	case len(p[1:]) > maxNumberText:
+		return value.Value{}
+	case isBare && IsNumberText(p[1:]):
+		digits := bytes.TrimSpace(p[1:])
+		return value.OfDigits(string(digits), !bytes.ContainsAny(digits, ".eE"))
+	default:
+		return value.Measurement(string(p[1:]))
 	}
-	return p.number()
 }
 
 // Hint says why a deadband or a window has had no effect on a field, and what to do. It is empty
@@ -55,7 +54,7 @@ func (t *Table) noteHint(in Input) {
 	if t.hint != "" || t.settings.Deadband == 0 && t.settings.Window == 0 {
 		return
 	}
-	name, text := in.findText(loneField, in.Value)
+	name, text := findJSONText(loneField, in.Value)
 	if text == nil {
 		return
 	}
@@ -64,27 +63,20 @@ func (t *Table) noteHint(in Input) {
 		what = "a window has no statistics for a string"
 	}
 	field := clip.End(string(name), clip.Name)
-	if IsNumberText(text) {
-		t.hint = fmt.Sprintf("%s: %q is a number in quotes; unless it is an id, select it with "+
-			"float(...) and AS", what, field)
-		return
-	}
 	t.hint = fmt.Sprintf("%s: %q is JSON as a whole; select its fields, as in payload.temp AS temp",
 		what, field)
 }
 
-// findText returns the first string in a value that is a quoted number or a JSON object.
-func (in *Input) findText(name []byte, p Packed) (foundIn, text []byte) {
+// findJSONText returns the first string in a value that is a JSON object.
+func findJSONText(name []byte, p Packed) (foundIn, text []byte) {
 	switch p.tag() {
 	case tagText:
-		isKey := bytes.Equal(p[1:], in.Key)
-		isQuoted := IsNumberText(p[1:]) && !p.equalsText(in.BareNumber) && !isKey
-		if isQuoted || bytes.HasPrefix(p[1:], []byte(`{"`)) {
+		if bytes.HasPrefix(p[1:], []byte(`{"`)) {
 			return name, p[1:]
 		}
 	case tagObject:
 		for inner, member := range p.members() {
-			foundIn, text = in.findText(inner, member)
+			foundIn, text = findJSONText(inner, member)
 			if text != nil {
 				return foundIn, text
 			}

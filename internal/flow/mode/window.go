@@ -125,7 +125,7 @@ func (a *aggregate) addMember(name []byte, member Packed, of *Input) {
 	}
 	f := &a.fields[i]
 	f.last = member
-	number := of.numberOf(member)
+	number := member.measurement(member.equalsText(of.BareNumber))
 	if !number.IsNumber() {
 		return
 	}

@@ -74,3 +74,52 @@ func (b *Budget) Compare(x, y Value) int {
 	}
 	return b.Big(x).Cmp(b.Big(y))
 }
+
+// maxMeasurementBytes is the length of the longest text that can be a measurement.
+const maxMeasurementBytes = 64
+
+// Measurement returns the decimal number that a text spells between white space. Aggregates,
+// windows, deadbands and charts all count it as that number. The result is undefined for any other
+// text, and for what is more likely an id: a whole number with a leading zero or with more than 12
+// digits. The console has the same rule in web/src/charts/readings.ts.
+func Measurement(text string) Value {
+	if len(text) > maxMeasurementBytes {
+		return Value{}
+	}
+	text = strings.Trim(text, " \t\r\n")
+	rest := withoutSign(text)
+	whole := countDigits(rest)
+	isID := whole > 12 || whole > 1 && rest[0] == '0'
+	rest, hasPoint := strings.CutPrefix(rest[whole:], ".")
+	fraction := countDigits(rest)
+	if hasPoint && fraction == 0 || !hasPoint && (whole == 0 || isID) {
+		return Value{}
+	}
+	if rest = rest[fraction:]; rest != "" {
+		exponent := withoutSign(rest[1:])
+		if rest[0] != 'e' && rest[0] != 'E' || len(exponent) > 2 {
+			return Value{}
+		}
+	}
+	number, err := strconv.ParseFloat(text, 64)
+	if err != nil {
+		return Value{}
+	}
+	return OfFloat(number)
+}
+
+func withoutSign(text string) string {
+	if text != "" && (text[0] == '+' || text[0] == '-') {
+		return text[1:]
+	}
+	return text
+}
+
+// countDigits returns how many digits a text begins with.
+func countDigits(text string) int {
+	n := 0
+	for n < len(text) && '0' <= text[n] && text[n] <= '9' {
+		n++
+	}
+	return n
+}

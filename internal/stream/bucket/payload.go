@@ -2,7 +2,6 @@ package bucket
 
 import (
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,15 +17,6 @@ const MaxFieldBytes = 256
 
 // maxNumber is the largest magnitude that counts, so that no sum overflows.
 const maxNumber = 1e290
-
-// maxMeasurementBytes is the length of the longest text that can be a measurement.
-const maxMeasurementBytes = 64
-
-// measurement matches a text that is a decimal number, unless it is more likely an id: a whole
-// number with a leading zero or with more than 12 digits. The console has the same pattern in
-// web/src/charts/readings.ts.
-var measurement = regexp.MustCompile(
-	`^[ \t\r\n]*([+-]?(?:0|[1-9]\d{0,11}|\d*\.\d+)(?:[eE][+-]?\d{1,2})?)[ \t\r\n]*$`)
 
 // nonFiniteWords are what Python, C and Arduino print instead of a number.
 var nonFiniteWords = []string{"nan", "inf", "infinity", "ovf"}
@@ -131,22 +121,10 @@ func numberOf(v value.Value) (number float64, ok bool) {
 	case v.Kind() == value.Bool:
 		return switchState(strconv.FormatBool(v.Bool()))
 	}
-	if number, ok := measurementIn(v.Text()); ok {
-		return number, true
+	if quoted := value.Measurement(v.Text()); quoted.IsNumber() {
+		return quoted.Float(), true
 	}
 	return switchState(v.Text())
-}
-
-func measurementIn(text string) (number float64, ok bool) {
-	if len(text) > maxMeasurementBytes {
-		return 0, false
-	}
-	match := measurement.FindStringSubmatch(text)
-	if match == nil {
-		return 0, false
-	}
-	number, err := strconv.ParseFloat(match[1], 64)
-	return number, err == nil
 }
 
 func switchState(text string) (state float64, ok bool) {

@@ -21,6 +21,7 @@ func withReadings(t *testing.T) *desk {
 		{"home/a", `{"t": 20, "h": 40}`},
 		{"home/a", `{"t": 23}`},
 		{"home/b", `{"t": "21"}`},
+		{"home/b", `{"t": "warm"}`},
 		{"home/door", "ON"},
 	} {
 		c.Publish(m[0], m[1], 1)
@@ -34,10 +35,10 @@ func TestAQueryOfAStreamAggregatesAndSaysWhatItLeavesOut(t *testing.T) {
 	path := "/streams/s/messages?limit=1&sql=" +
 		url.QueryEscape("SELECT count(*), avg(payload.t) AS `=t` FROM 'home/+' GROUP BY topic")
 	d.expectLines(path, `{"topic":"home/a","count":2,"=t":21.5} `+
-		`{"topic":"home/b","count":1,"=t":null} {"topic":"home/door","count":1,"=t":null}`)
+		`{"topic":"home/b","count":2,"=t":21} {"topic":"home/door","count":1,"=t":null}`)
 	d.expectLines(path+"&filter=home/a&per_topic=1", `{"topic":"home/a","count":1,"=t":23}`)
 	d.expectLines(path+"&to=-1h", "")
-	const table = "topic,count,'=t\nhome/a,2,21.5\nhome/b,1,\nhome/door,1,\n"
+	const table = "topic,count,'=t\nhome/a,2,21.5\nhome/b,2,21\nhome/door,1,\n"
 	if got := d.pages(path + "&format=csv&order=newest"); got != table {
 		t.Errorf("got\n%s", got)
 	}

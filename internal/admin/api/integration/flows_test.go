@@ -157,6 +157,34 @@ func TestEventsAreASourceOfFlows(t *testing.T) {
 	d.gets(sub, "out client.disconnected c undefined")
 }
 
+func TestOnlyAFlowInTheProfileOfEMQXHasItsReasons(t *testing.T) {
+	t.Parallel()
+	const text = `[flow.%[1]s]
+profile = %[2]q
+sql = 'SELECT reason FROM "$events/client/disconnected", "$events/message/dropped"'
+action = [{topic = %[1]q, payload = "${reason}"}]
+`
+	d := withFlows(t, fmt.Sprintf(text, "own", "")+fmt.Sprintf(text, "emqx", "emqx"))
+	own, emqx, c := d.connect("own"), d.connect("emqx"), d.connect("c")
+	own.Subscribe("own", 1)
+	emqx.Subscribe("emqx", 1)
+	c.Subscribe("heard", 0)
+	own.Publish("heard", "", 1)
+	own.Publish("unheard", "", 1)
+	d.gets(emqx, "emqx no_subscribers")
+	c.Send(&mqtt.Disconnect{})
+	d.gets(emqx, "emqx normal")
+	d.gets(own, "own disconnect")
+}
+
+func TestAMissingFieldInATopicMakesADeadLetter(t *testing.T) {
+	t.Parallel()
+	d := withFlows(t, "")
+	d.setFlow("f", `SELECT payload.room AS room FROM "in"`, flow.Keys{"topic": "rooms/${room}"})
+	d.connect("pub").Publish("in", "{}", 1)
+	d.shows("/flows/f/dead-letters", "has no value for this message: ${room}")
+}
+
 func TestEventsHaveTheFormOfAWS(t *testing.T) {
 	t.Parallel()
 	d := withFlows(t, `[flow.f]

@@ -42,8 +42,8 @@ func TestStreamsQueuesAndDelayedMessages(t *testing.T) {
 	shows(t, s.ask("stream", "read", "plant", "--sql", "SELECT clientid FROM 'plant/b'"),
 		`"result":\{"clientid":"pump3"\}`)
 	shows(t, s.fail(exit.OK, "stream", "read", "plant", "-c", s.conf, "--sql",
-		"SELECT count(*) FROM '#' GROUP BY time_bucket('1d', timestamp div 1000)"),
-		`^Warning: .* 3 messages .* looks like seconds`)
+		"SELECT count(*) FROM '#' GROUP BY time_bucket('1d', clientid)"),
+		`^Warning: .* 3 messages .* expected a time since 1970`)
 	shows(t, s.fail(exit.Failure, "stream", "read", "other", "-c", s.conf), `no stream`)
 
 	shows(t, s.fail(exit.OK, "stream", "replay", "plant", "--prefix", "test", "-c", s.conf),

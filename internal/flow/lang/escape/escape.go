@@ -15,10 +15,16 @@ import (
 type Syntax struct {
 	// step returns the place after a byte. nil: there is only one place
 	step func(at place, c byte) place
-	put  func(dst []byte, v value) ([]byte, error)
+	put  func(dst []byte, v value) ([]byte, error) // nil: values stay as they are
 	// always is for a syntax that also counts in a template with nothing but one placeholder
 	always bool
+	// isAddress is for a text that says where a message goes.
+	isAddress bool
 }
+
+// IsAddress reports whether the text says where a message goes, as a topic or a path does. s may
+// be nil.
+func (s *Syntax) IsAddress() bool { return s != nil && s.isAddress }
 
 // place is a state of a Syntax. A text begins at 0.
 type place uint8
@@ -61,7 +67,7 @@ func (s *Syntax) Writer(start int) Writer { return Writer{syntax: s, start: star
 // Escape escapes the value that the buffer has from a position on.
 func (w *Writer) Escape(buffer []byte, from int, slot Slot) ([]byte, error) {
 	s := w.syntax
-	if s == nil || slot.Whole && !s.always {
+	if s == nil || s.put == nil || slot.Whole && !s.always {
 		return buffer, nil
 	}
 	if s.step != nil {
@@ -87,7 +93,7 @@ func (v value) refuse(where string) error {
 }
 
 // lead returns the outline before the value.
-func (v value) lead() string { return v.Outline[:len(v.Outline)-len(v.After)-len(Mark)] }
+func (s Slot) lead() string { return s.Outline[:len(s.Outline)-len(s.After)-len(Mark)] }
 
 // follows reports whether the value comes right after one of some bytes.
 func (v value) follows(set string) bool {

@@ -14,7 +14,7 @@ const (
 )
 
 // URL is the path of a URL, and its query. In the path it escapes only what net/url would not.
-var URL = &Syntax{always: true, step: stepURL, put: putURL}
+var URL = &Syntax{always: true, isAddress: true, step: stepURL, put: putURL}
 
 // form is a query on its own.
 var form = &Syntax{
@@ -79,6 +79,9 @@ func Percent(dst []byte, text string, special func(byte) bool) []byte {
 	return dst
 }
 
+// Topic is an address in which nothing is escaped, such as a topic of MQTT or Kafka.
+var Topic = &Syntax{isAddress: true}
+
 // Names with levels, which have no escapes of their own.
 var (
 	// ObjectKey is the key of an object in S3.
@@ -92,7 +95,7 @@ var (
 // levels returns the syntax of a name whose separator and special bytes become %XX. So does a
 // percent sign that could be taken for that: two values never give the same name.
 func levels(separator byte, special func(byte) bool) *Syntax {
-	return &Syntax{always: true, put: func(dst []byte, v value) ([]byte, error) {
+	return &Syntax{always: true, isAddress: true, put: func(dst []byte, v value) ([]byte, error) {
 		encodes := func(c byte) bool {
 			return special(c) || c == separator && !v.Whole && !in(v.Separators, c)
 		}

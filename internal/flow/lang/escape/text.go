@@ -88,6 +88,22 @@ func (v value) inJSON(lead, after string) (text string, inside bool, err error) 
 	return string(out), true, err
 }
 
+// IsInJSON reports whether the outline has left some JSON open before the placeholder.
+func (s Slot) IsInJSON() bool {
+	_, inside, _ := value{Slot: s}.inJSON(s.lead(), s.After) // An empty value has no error.
+	return inside
+}
+
+// IsWholeString reports whether a placeholder in JSON is all of a string that is not a key.
+func (s Slot) IsWholeString() bool {
+	const blanks = " \t\r\n"
+	before, isOpened := strings.CutSuffix(s.lead(), `"`)
+	after, isClosed := strings.CutPrefix(s.After, `"`)
+	before, after = strings.TrimRight(before, blanks), strings.TrimLeft(after, blanks)
+	return isOpened && isClosed && before != "" && in(":,[", before[len(before)-1]) &&
+		after != "" && in(",]}", after[0])
+}
+
 func putJSON(dst []byte, v value) ([]byte, error) {
 	if v.at != 0 {
 		for _, c := range []byte(v.text) {

@@ -11,21 +11,28 @@ import (
 )
 
 // AppendText appends a value as text, as it stands in templates and results of ||. In the profile
-// emqx an undefined value is the word undefined; in aws it is nothing, and so is null.
+// emqx an undefined value is the word undefined; in aws it is nothing, and so is null. Only
+// the profile emqx itself rounds numbers, and the default does not.
 func (e *Env) AppendText(dst []byte, v value.Value) ([]byte, error) {
 	switch v.Kind() {
 	case value.Text:
 		e.Alloc(len(v.Text()), 1)
 		return append(dst, v.Text()...), nil
 	case value.Float:
+		if e.Profile == syntax.AWS {
+			break
+		}
+		e.Read(v)
+		if digits := copied(v); digits != "" {
+			e.Alloc(len(digits), 1)
+			return append(dst, digits...), nil
+		}
 		if e.Profile == syntax.EMQX {
-			e.Read(v)
-			if digits := copied(v); digits != "" {
-				e.Alloc(len(digits), 1)
-				return append(dst, digits...), nil
-			}
 			e.Spend(fixedSteps)
 			return appendRounded(dst, v.Float(), 10), nil
+		}
+		if shortest := value.OfFloat(v.Float()); shortest.IsNumber() {
+			v = shortest // It has lost the digits that it was read from.
 		}
 	case value.Undefined, value.Null:
 		switch {
@@ -93,16 +100,16 @@ func appendRounded(dst []byte, f float64, decimals int) []byte {
 // convertText returns an argument that should be a text. The profile aws makes one of every value,
 // emqx only of booleans.
 func (e *Env) convertText(v value.Value) (string, bool) {
-	if e.Profile == syntax.EMQX && v.Kind() != value.Text && v.Kind() != value.Bool {
+	if e.Profile != syntax.AWS && v.Kind() != value.Text && v.Kind() != value.Bool {
 		return "", false
 	}
 	return e.TextOf(v)
 }
 
-// convertNumber returns an argument that should be a number. The profile aws reads it from a text,
-// too.
-func (e *Env) convertNumber(v value.Value) (value.Value, bool) {
-	if v.Kind() == value.Text && e.Profile == syntax.AWS {
+// NumberOf returns an operand or an argument that should be a number. It may be a text that spells
+// one, in the default profile and in aws, but not in emqx.
+func (e *Env) NumberOf(v value.Value) (value.Value, bool) {
+	if v.Kind() == value.Text && e.Profile != syntax.EMQX {
 		return e.ParseNumber(v.Text())
 	}
 	return v, v.IsNumber()
@@ -110,10 +117,10 @@ func (e *Env) convertNumber(v value.Value) (value.Value, bool) {
 
 // convertInt returns an argument that should be an integer. The profile aws rounds down.
 func (e *Env) convertInt(v value.Value) (value.Value, bool) {
-	if e.Profile == syntax.EMQX {
-		return v, v.Kind() == value.Int
+	v, ok := e.NumberOf(v)
+	if e.Profile != syntax.AWS {
+		return v, ok && v.Kind() == value.Int
 	}
-	v, ok := e.convertNumber(v)
 	if v.Kind() == value.Float {
 		return value.OfInt(saturate(math.Floor(v.Float()))), ok && !v.IsBig()
 	}
@@ -141,10 +148,13 @@ func whole(f float64) value.Value {
 }
 
 // ParseNumber returns the number that a text is. Other than JSON it accepts a plus and zeros at the
-// beginning.
+// beginning. The default profile also accepts white space around it, such as a payload's line feed.
 func (e *Env) ParseNumber(s string) (value.Value, bool) {
 	const longest = 400
 	e.Spend(2 + min(len(s), longest)/8)
+	if e.Profile == syntax.Unio && len(s) <= longest {
+		s = strings.Trim(s, " \t\r\n")
+	}
 	if s == "" || len(s) > longest || strings.Trim(s, "0123456789.eE+-") != "" {
 		return value.Value{}, false // among others inf, nan and 0x10, which strconv accepts
 	}

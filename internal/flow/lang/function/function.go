@@ -70,7 +70,7 @@ const (
 func (f *Function) In(p syntax.Profile) bool {
 	switch f.Only {
 	case OnlyEMQX:
-		return p == syntax.EMQX
+		return p.Dialect() == syntax.EMQX
 	case OnlyAWS:
 		return p == syntax.AWS
 	default:
@@ -212,7 +212,7 @@ func (e *Env) Convert(letter byte, v value.Value) (converted value.Value, wrong 
 		}
 		return v, "expected a text"
 	case 'n': // a number
-		if v, ok := e.convertNumber(v); ok {
+		if v, ok := e.NumberOf(v); ok {
 			return v, ""
 		}
 		return v, "expected a number"

@@ -71,7 +71,7 @@ func (l *lexer) next() (t token, problem string) {
 	case c == '\'', c == '"', c == '`':
 		t.text, problem = l.quotation(byte(c))
 		t.kind = text
-		if c == '`' || c == '"' && l.profile == EMQX {
+		if c == '`' || c == '"' && l.profile.Dialect() == EMQX {
 			t.kind = quoted
 		}
 		return t, problem

@@ -11,22 +11,30 @@ import (
 	"unicode/utf8"
 )
 
-// Profile is a dialect: whose rules a statement follows.
+// Profile says whose rules a statement follows.
 type Profile uint8
 
 // The profiles.
 const (
-	EMQX Profile = iota // the default
+	// Unio is the default. It has the dialect of EMQX, and differs from it in the results for
+	// numbers in texts, in templates and in the reasons of events.
+	Unio Profile = iota
+	EMQX
 	AWS
 )
 
-// String returns the name of the profile.
-func (p Profile) String() string { return [...]string{"emqx", "aws"}[p] }
+// String returns the name of the profile. That of the default is empty.
+func (p Profile) String() string { return [...]string{"", "emqx", "aws"}[p] }
+
+// Dialect returns the profile whose syntax, names and functions p has: EMQX or AWS.
+func (p Profile) Dialect() Profile { return max(p, EMQX) }
 
 // ParseProfile returns the profile with a name. The empty name is that of the default.
 func ParseProfile(name string) (Profile, error) {
 	switch name {
-	case "", "emqx":
+	case "":
+		return Unio, nil
+	case "emqx":
 		return EMQX, nil
 	case "aws":
 		return AWS, nil

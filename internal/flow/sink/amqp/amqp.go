@@ -230,7 +230,7 @@ func (c *connector) Action(t sink.Table) sink.Action {
 	}
 	a := &action{
 		connector: c, exchange: o.Exchange, kind: o.ContentType, mandatory: o.Mandatory,
-		key: t.Template("routing_key", o.RoutingKey),
+		key: t.Template("routing_key", o.RoutingKey).As(escape.Topic),
 	}
 	if strings.Contains(o.Exchange, "${") {
 		t.Wrong("exchange", "expected a fixed name: only routing_key and body are templates")

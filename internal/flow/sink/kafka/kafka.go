@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/uniomq/unio/internal/flow/lang"
+	"github.com/uniomq/unio/internal/flow/lang/escape"
 	"github.com/uniomq/unio/internal/flow/sink"
 	"github.com/uniomq/unio/internal/lib/amount"
 )
@@ -187,7 +188,7 @@ func (c *connector) Action(t sink.Table) sink.Action {
 	}
 	a := &action{
 		connector: c,
-		topic:     t.Template("topic", o.Topic),
+		topic:     t.Template("topic", o.Topic).As(escape.Topic),
 		names:     slices.Sorted(maps.Keys(o.Headers)),
 		headers:   make(map[string]*lang.Template),
 	}

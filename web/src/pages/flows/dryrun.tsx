@@ -9,7 +9,7 @@ import { Steps } from './steps'
 
 type Props = {
   sql: string
-  profile: 'emqx' | 'aws'
+  profile: 'emqx' | 'aws' | undefined
   draft: Draft
   summarize?: Pick<Schemas['FlowDefinition'], 'key' | 'window' | 'silence'>
 }

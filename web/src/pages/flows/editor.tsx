@@ -35,7 +35,7 @@ export function Editor({ old, saved, fixed, draft }: Props) {
     unsaved.current = !fixed
     setFlow({ ...flow, ...to })
   }
-  const { actions, profile = 'emqx' } = flow
+  const { actions, profile } = flow
   const flows = useFlows().data?.items
   const taken = flows?.some((f) => !old && f.name === name)
   const kept = actions.map((a) => [a.name, a.connector, 'publish'].find(Boolean))
@@ -47,7 +47,7 @@ export function Editor({ old, saved, fixed, draft }: Props) {
       ) ?? []
   const [asking, setAsking] = useState(false)
   const passesResults = !['window', 'silence'].includes(modeOf(flow)) // The other modes make results of their own.
-  const table = profile === 'emqx' && passesResults ? tableOf(flow.sql, draft) : undefined
+  const table = profile !== 'aws' && passesResults ? tableOf(flow.sql, draft) : undefined
   const offersRebirth = useMay('publish') && !old && isSparkplug(draft.topic)
   const [rebirth, setRebirth] = useState(true)
   const save = useMutation({
@@ -86,7 +86,11 @@ export function Editor({ old, saved, fixed, draft }: Props) {
               </Field>
             )}
             <Field label="Profile">
-              <select value={profile} onChange={(e) => change({ profile: e.target.value as typeof profile })}>
+              <select
+                value={profile ?? ''}
+                onChange={(e) => change({ profile: (e.target.value || undefined) as typeof profile })}
+              >
+                <option value="">Unio</option>
                 <option value="emqx">EMQX</option>
                 <option value="aws">AWS IoT</option>
               </select>

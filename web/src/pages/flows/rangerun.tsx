@@ -13,7 +13,7 @@ import { useReadableStreams } from '../streams/queries'
 import { Steps } from './steps'
 import { addAnswer, failuresOf, verdictOf, type Tally } from './tally'
 
-type Statement = { sql: string; profile: 'emqx' | 'aws' }
+type Statement = { sql: string; profile: 'emqx' | 'aws' | undefined }
 type Range = Schemas['DryRunRange']
 
 const periods = {

@@ -16,5 +16,5 @@ export function tokens(sql: string): { text: string; kind: string; from: number;
 }
 
 // wordsOf returns the keywords, and the fields of a message.
-export const wordsOf = (profile: string) =>
-  [...keywords, ...(profile === 'emqx' ? attributes : [])].map((label) => ({ label }))
+export const wordsOf = (profile: string | undefined) =>
+  [...keywords, ...(profile === 'aws' ? [] : attributes)].map((label) => ({ label }))

@@ -1,7 +1,7 @@
 import { lazy, Suspense } from 'react'
 import './statement.css'
 
-export type Props = { text: string; profile: 'emqx' | 'aws'; onChange: (text: string) => void }
+export type Props = { text: string; profile: 'emqx' | 'aws' | undefined; onChange: (text: string) => void }
 export type DatabaseProps = { label: string; text: string; onChange: (text: string) => void }
 
 const DatabaseEditor = lazy(() => import('./sqleditor').then((m) => ({ default: m.DatabaseEditor })))

@@ -20,9 +20,7 @@ export function warningsOf({ missed, skipped, failed, failure }: Omissions): str
     all.push(`The results may be incomplete: the stream dropped ${plural(missed, 'message')} during the search.`)
   }
   if (skipped > 0) {
-    all.push(
-      `min, max, avg and sum have left out ${plural(skipped, 'value')}, because they take only numbers. For a number in quotes, write float(…).`,
-    )
+    all.push(`min, max, avg and sum have left out ${plural(skipped, 'value')}, because they take only numbers.`)
   }
   if (failed > 0) {
     all.push(
