@@ -31,6 +31,8 @@ type feature struct {
 	watchesProblems func() bool
 	// resumeOutages is called once, when the features and the history of problems have started.
 	resumeOutages func(*incident.Log)
+	// stopped is called when all parts of the server were closed without an error.
+	stopped func()
 	// pending describes the changes of a reload that are not in force yet.
 	pending   func() []string
 	metrics   func() []metrics.Metric
@@ -106,6 +108,14 @@ func (l featureList) resumeOutages(history *incident.Log) {
 	for _, f := range l {
 		if f.resumeOutages != nil {
 			f.resumeOutages(history)
+		}
+	}
+}
+
+func (l featureList) stopped() {
+	for _, f := range l {
+		if f.stopped != nil {
+			f.stopped()
 		}
 	}
 }

@@ -251,6 +251,7 @@ func streamsFeature(v *services) feature {
 	f := streams.Feature{Streams: v.streams, Compile: v.flows.CompileQuery, Tenants: v.tenants}
 	return feature{
 		Part:           f,
+		stopped:        f.Stopped,
 		routes:         f.Routes,
 		problems:       f.Problems,
 		metrics:        f.Metrics,

@@ -547,7 +547,11 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	s.timeline.BeginShutdown()
 	s.cluster.BeginShutdown()
 	s.brokerPart.StopWaiting()
-	return s.parts.Close(ctx)
+	err := s.parts.Close(ctx)
+	if err == nil {
+		s.features.stopped()
+	}
+	return err
 }
 
 // Run calls StartContext, Wait and Shutdown.

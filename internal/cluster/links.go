@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"net"
+	"time"
 
 	"github.com/uniomq/unio/broker"
 )
@@ -36,10 +37,31 @@ func (p *Part) deliverLoopback() {
 }
 
 // Up implements mesh.Handler.
-func (p *Part) Up(run uint64) { p.router.Up(run) }
+func (p *Part) Up(run uint64) {
+	p.linksChanged.Store(new(time.Now()))
+	p.router.Up(run)
+}
 
 // Down implements mesh.Handler.
-func (p *Part) Down(run uint64) { p.router.Down(run) }
+func (p *Part) Down(run uint64) {
+	p.linksChanged.Store(new(time.Now()))
+	p.router.Down(run)
+}
+
+// LastOutOfReach returns when this node has last lacked a link to a member. That is now while it
+// lacks one, and the zero time if it never has.
+func (p *Part) LastOutOfReach() time.Time {
+	if nodes, linked, _ := p.Counts(); linked < nodes {
+		return time.Now()
+	}
+	if changed := p.linksChanged.Load(); changed != nil {
+		return *changed
+	}
+	return time.Time{}
+}
+
+// Grace returns Timeouts.Grace.
+func (p *Part) Grace() time.Duration { return p.Timeouts.Grace }
 
 // Receive implements mesh.Handler.
 func (p *Part) Receive(run uint64, frames ...[]byte) error {

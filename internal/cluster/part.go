@@ -20,6 +20,7 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"golang.org/x/time/rate"
@@ -90,6 +91,8 @@ type Part struct {
 	isUpgrading    atomic.Bool            // Start waits in awaitUpgrade.
 	started        atomic.Bool
 	stopping       atomic.Bool // Close has begun to hand over the shards.
+
+	linksChanged atomic.Pointer[time.Time] // This is when a link has last come up or ended.
 
 	stop    context.Context // It ends in Close, by cancel.
 	cancel  context.CancelFunc

@@ -43,9 +43,8 @@ type Buckets struct {
 	// PartialBefore is 0 unless the time has run out. Series then has only the buckets from this
 	// time on. The owners remember what they have read, so the same query gets further next time.
 	PartialBefore int64
-	// CutBefore is as for Reader.CutBefore.
-	CutBefore int64
-	// Gaps are the times in which the stream has missed messages.
+	Cut           Cut
+	// Gaps are the times in which the stream may lack messages.
 	Gaps []coverage.Gap
 	// Skipped is the number of messages that Series lacks because of an error of bucket.Numbers.
 	Skipped int64
@@ -89,7 +88,7 @@ func (s *Streams) Buckets(
 		}
 		if found.PartialBefore == 0 || !time.Now().Before(deadline) {
 			lacks, err := r.losses(ctx)
-			found.CutBefore, found.Gaps = lacks.end(), lacks.gaps
+			found.Cut, found.Gaps = lacks.summary(), lacks.gaps
 			return found, err
 		}
 	}

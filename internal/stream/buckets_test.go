@@ -155,7 +155,7 @@ func TestBucketsLoseWhatKeepHasEvicted(t *testing.T) {
 	for n, want := range []float64{1, 3, 5, 7} {
 		h.publish("t", fmt.Sprint(n+1), 0)
 		got, err := h.buckets("t", grid)
-		if err != nil || got.Series[0].Buckets[0].Sum != want || (got.CutBefore > 0) != (n > 1) {
+		if err != nil || got.Series[0].Buckets[0].Sum != want || (got.Cut.Before > 0) != (n > 1) {
 			t.Fatalf("after %d messages: got %+v, %v", n+1, got, err)
 		}
 	}

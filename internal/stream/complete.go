@@ -10,15 +10,37 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// CutBefore returns a time if the stream may lack messages of the reader's Selection: its limits
-// have removed them, it did not have their filter yet, or it has missed them. The stream has all of
-// them from that time on. Otherwise it returns 0.
-func (r *Reader) CutBefore(ctx context.Context) (at int64, _ error) {
-	l, err := r.losses(ctx)
-	return l.end(), err
+// A Cut says what a stream may lack of a Selection: its limits have removed messages, it did not
+// have their filter yet, or it has a gap. The zero value means that it has all of them.
+type Cut struct {
+	Before   int64 // The stream is complete from this time on.
+	OnlyQoS0 bool  // Before that, it has all messages that were acknowledged.
 }
 
-// losses has the causes of CutBefore. Each time is 0 unless it is within the Selection.
+// QoS returns which messages may be missing, as the API names them. It is empty for none.
+func (c Cut) QoS() string {
+	switch {
+	case c.Before == 0:
+		return ""
+	case c.OnlyQoS0:
+		return "0"
+	}
+	return "any"
+}
+
+// Cut returns what the stream may lack of the reader's Selection.
+func (r *Reader) Cut(ctx context.Context) (Cut, error) {
+	l, err := r.losses(ctx)
+	return l.summary(), err
+}
+
+// CutBefore returns only Cut.Before.
+func (r *Reader) CutBefore(ctx context.Context) (at int64, _ error) {
+	cut, err := r.Cut(ctx)
+	return cut.Before, err
+}
+
+// losses has the causes of a Cut. Each time is 0 unless it is within the Selection.
 type losses struct {
 	cut     int64 // The limits have removed earlier messages.
 	covered int64 // The stream has had the filter since then.
@@ -26,7 +48,13 @@ type losses struct {
 	gaps    []coverage.Gap
 }
 
-func (l *losses) end() int64 { return max(l.cut, l.covered, l.gapsEnd) }
+func (l *losses) summary() Cut {
+	hasAnyQoS := slices.ContainsFunc(l.gaps, func(g coverage.Gap) bool { return !g.OnlyQoS0 })
+	return Cut{
+		Before:   max(l.cut, l.covered, l.gapsEnd),
+		OnlyQoS0: len(l.gaps) > 0 && !hasAnyQoS && l.cut == 0 && l.covered == 0,
+	}
+}
 
 // missed returns how many milliseconds the gaps last. One without a known beginning begins at 0.
 func (l *losses) missed() (total int64) {
@@ -68,12 +96,13 @@ var errIndexing = errors.New("the history has not built its index yet")
 
 // describeLosses puts into an answer what the partition lacks of a selection.
 func (p *partition) describeLosses(ctx context.Context, sel *Selection, a *answer) (err error) {
-	dates, missed := p.dates(), p.misses.read()
+	p.watch.look()
+	dates, missed := p.dates(), p.watch.misses.read()
 	record := p.record.current.Load() // It gets a gap before misses forgets that.
 	since, unsubscribed := record.Unsubscribed(sel.Filter, p.filters, p.mount, dates.Now)
 	a.CoveredFrom = dates.Of(since)
 	for _, gap := range slices.Concat(record.Gaps, unsubscribed, []coverage.Gap{missed}) {
-		gap = coverage.Gap{From: dates.Of(gap.From), To: dates.Of(gap.To)}
+		gap.From, gap.To, gap.Open = dates.Of(gap.From), dates.Of(gap.To), false
 		gap.From = min(gap.From, gap.To)
 		if gap.Overlaps(sel.From, sel.To) {
 			a.Gaps, a.GapsEnd = append(a.Gaps, gap), max(a.GapsEnd, gap.To)

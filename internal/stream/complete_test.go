@@ -162,7 +162,7 @@ func TestAGapThatTheStoreNeverGotIsFoundAtTheNextStart(t *testing.T) {
 	const file = "[stream.s]\nfilters = ['#']"
 	h := newSite(t, nil, file)
 	id := h.Find("", "s").Logs[0]
-	h.partition().misses.marker.set(1000)
+	h.partition().watch.misses.marker.set(1000)
 	testenv.Until(t, "the gap is marked", func() bool { return len(findMarkers(h.folder)) == 1 })
 	h.mustRestart(file)
 	testenv.Until(t, "the store has the gap instead", func() bool {

@@ -42,7 +42,9 @@ type partition struct {
 	filters []string
 	mount   string
 	record  *record
-	misses  *misses
+	watch   *watch
+	// expiresFrom is when this run begins to delete messages for their age.
+	expiresFrom time.Time
 
 	// floor is an ordinal up to which all messages are trimmed, or are about to be.
 	floor atomic.Uint64

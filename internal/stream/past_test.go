@@ -91,7 +91,12 @@ func TestARangeSaysWhereItIsCut(t *testing.T) {
 		for _, at := range []int64{began, second, second + 1} {
 			h.publish("a", "", at)
 		}
-		if err := h.restart("[stream.s]\nfilters = ['#']\n" + limit); err != nil {
+		h.kill()
+		h.Stopped()
+		h.makeParts()
+		h.witness.started = h.witness.started.Add(-clockPatience)
+		h.reload("[stream.s]\nfilters = ['#']\n" + limit)
+		if err := h.parts.Start(); err != nil {
 			t.Fatal(err)
 		}
 		testenv.Until(t, "the range is cut", func() bool {

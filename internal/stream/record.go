@@ -38,7 +38,7 @@ func (r *record) change(ctx context.Context, edit func(*coverage.Record) (isChan
 // misses has the latest time in which a partition has missed messages, until its record has that.
 // It outlives the opening of the log.
 type misses struct {
-	began  chan struct{} // It gets a value for the first miss of a gap.
+	began  chan struct{} // It gets a value when a gap begins, or begins to concern each QoS.
 	marker *marker
 
 	mu  sync.Mutex
@@ -56,19 +56,29 @@ func newMisses(folder, id string, marked int64) *misses {
 }
 
 // add notes a message that was missed now. It does not wait.
-func (m *misses) add() {
+func (m *misses) add() { m.extend(0, false) }
+
+// addAtQoS0 notes that messages at QoS 0 may have been missed for some time, up to now.
+func (m *misses) addAtQoS0(lasting time.Duration) { m.extend(lasting, true) }
+
+func (m *misses) extend(lasting time.Duration, onlyQoS0 bool) {
 	now := clock.Now().UnixMilli()
+	from := now - lasting.Milliseconds()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !m.gap.Open {
-		m.gap = coverage.Gap{From: now, Open: true}
-		m.marker.set(now)
+	isNew := !m.gap.Open
+	if isNew {
+		m.gap = coverage.Gap{From: from, Open: true, OnlyQoS0: onlyQoS0}
+		m.marker.set(from)
+	}
+	if isNew || m.gap.OnlyQoS0 && !onlyQoS0 {
 		select {
 		case m.began <- struct{}{}:
 		default:
 		}
 	}
-	m.gap.To = max(m.gap.To, now+1)
+	m.gap.From, m.gap.To = min(m.gap.From, from), max(m.gap.To, now+1)
+	m.gap.OnlyQoS0 = m.gap.OnlyQoS0 && onlyQoS0
 }
 
 func (m *misses) read() coverage.Gap {
@@ -101,23 +111,28 @@ func (p *partition) recordGaps(ctx context.Context, canWrite func() bool) {
 		}) == nil
 	}
 	for isStored := false; ctx.Err() == nil; {
-		gap := p.misses.read()
+		gap := p.watch.misses.read()
 		if !gap.Open {
 			select {
-			case <-p.misses.began:
+			case <-p.watch.misses.began:
 			case <-ctx.Done():
 			}
 			continue
 		}
 		if !isStored && store(gap, true) {
 			isStored = true
-			p.misses.marker.set(0)
+			p.watch.misses.marker.set(0)
 		}
-		if !clock.Sleep(ctx, quietGap) {
+		select {
+		case <-time.After(quietGap):
+		case <-p.watch.misses.began:
+			isStored = isStored && p.watch.misses.read().OnlyQoS0 == gap.OnlyQoS0
+			continue
+		case <-ctx.Done():
 			return // The gap stays open, or its marker stays.
 		}
-		if p.misses.read() == gap && store(gap, false) {
-			p.misses.forget(gap)
+		if p.watch.misses.read() == gap && store(gap, false) {
+			p.watch.misses.forget(gap)
 			isStored = false
 		}
 	}

@@ -62,9 +62,21 @@ func (h *site) makeParts() {
 // restart starts the streams again on the same store, with another file.
 func (h *site) restart(file string) error {
 	h.t.Helper()
+	h.kill()
+	h.Stopped()
+	return h.start(file)
+}
+
+// kill ends the streams as a crash does, except that the store keeps all messages.
+func (h *site) kill() {
+	h.t.Helper()
 	if err := h.parts.Close(h.t.Context()); err != nil {
 		h.t.Fatal(err)
 	}
+}
+
+func (h *site) start(file string) error {
+	h.t.Helper()
 	h.makeParts()
 	h.reload(file)
 	return h.parts.Start()

@@ -7,8 +7,8 @@
 // (seek.go, scan.go). A [Reader] may be on any node. It asks the owners (owners.go) for one page at
 // a time, and holds nothing but its [Cursor]. So a slow reader delays nobody, and a failover loses
 // no position. The owners also compute the buckets of charts (buckets.go, summary.go, segment.go).
-// A record beside each log says what it lacks (record.go, complete.go), and where its dates go back
-// (dates.go).
+// A record beside each log says what it may lack (watch.go, record.go, complete.go), and where its
+// dates go back (dates.go).
 //
 // All topics and filters are as inside the broker, with their mount point. Times are milliseconds
 // since 1970.
@@ -67,6 +67,9 @@ type Streams struct {
 	marked    map[string]int64
 	isStarted bool
 
+	witness      *witness
+	beginWitness sync.Once // A broker without streams leaves no file.
+
 	// running has the streams that are in force by their keys. The map is replaced, never changed.
 	running atomic.Pointer[map[string]*running]
 }
@@ -76,17 +79,22 @@ type running struct {
 	dropped event // These messages did not reach the stream.
 	missed  event // These were trimmed before a reader on this node had them.
 	cuts    cuts
-	misses  map[string]*misses // The keys are the ids of its logs. The map is never changed.
+	watches map[string]*watch // The keys are the ids of its logs. The map is never changed.
 
 	mu      sync.Mutex
 	readers map[*Reader]struct{} // It has those with a name.
 }
 
 func (s *Streams) newRunning(st *catalog.Stream) *running {
-	r := &running{readers: make(map[*Reader]struct{}), misses: make(map[string]*misses)}
+	s.beginWitness.Do(func() { s.witness.begin(s.folder) })
+	r := &running{readers: make(map[*Reader]struct{}), watches: make(map[string]*watch)}
 	for _, id := range st.Logs {
 		name := markerName(id)
-		r.misses[id] = newMisses(s.folder, id, s.marked[name])
+		w := &watch{witness: s.witness, misses: newMisses(s.folder, id, s.marked[name])}
+		if s.Catalog.Clustered() {
+			w.cluster = s.Catalog.Cluster
+		}
+		r.watches[id] = w
 		delete(s.marked, name)
 	}
 	return r
@@ -94,7 +102,7 @@ func (s *Streams) newRunning(st *catalog.Stream) *running {
 
 // New returns the streams of a server.
 func New(o Options) *Streams {
-	s := &Streams{Catalog: o.Catalog}
+	s := &Streams{Catalog: o.Catalog, witness: newWitness()}
 	s.logs = logset.New(o.Catalog.Host, catalog.StreamIDs, catalog.RetiredOwner)
 	s.owners = newOwners(o.Nodes)
 	s.segments = newSegmentCache(o.Catalog.MemoryLimit)
@@ -179,6 +187,18 @@ func (s *Streams) Close(context.Context) error {
 	return nil
 }
 
+// Stopped tells the next run that this one has lost nothing at its end, unless the store has
+// failed. Call it when the streams and then the store were closed without an error.
+func (s *Streams) Stopped() {
+	if !s.isStarted {
+		return
+	}
+	disk, canFail := s.Catalog.Broker.Store().(interface{ Failure() error })
+	if !canFail || disk.Failure() == nil {
+		s.witness.stop()
+	}
+}
+
 // update runs the streams that the Catalog has now.
 func (s *Streams) update() {
 	all := s.Catalog.Streams()
@@ -209,6 +229,7 @@ type logVersion struct {
 // specOf describes the log of one partition.
 func (s *Streams) specOf(st *catalog.Stream, number int, r *running) logset.Spec {
 	limits := limitsOf(st, s.Catalog.MemoryLimit())
+	version := logVersion{stream: st, limits: limits}
 	return logset.Spec{
 		Options: broker.LogOptions{
 			ID: st.Logs[number], Filters: st.Filters, OfTenant: st.Tenant != "",
@@ -216,7 +237,7 @@ func (s *Streams) specOf(st *catalog.Stream, number int, r *running) logset.Spec
 			DropOnFullStore: st.Definition.StoreFull == logspec.Drop,
 			MaxMessageSize:  limits.bytes / 2, // A larger one would displace all others.
 		},
-		Version: logVersion{stream: st, limits: limits}, Shared: !st.InFile(), HasPast: true,
+		Version: version, Shared: !st.InFile(), CoveredBy: s.witness.run,
 		Run: func(ctx context.Context, l *broker.Log) error {
 			id := st.Logs[number]
 			stored, err := s.logs.Coverage(id)
@@ -230,17 +251,18 @@ func (s *Streams) specOf(st *catalog.Stream, number int, r *running) logset.Spec
 			if err != nil {
 				return err
 			}
-			p.cuts, p.misses, p.segments = &r.cuts, r.misses[id], s.segments
+			p.cuts, p.watch, p.segments = &r.cuts, r.watches[id], s.segments
+			p.expiresFrom = s.witness.started.Add(clockPatience)
 			if st.Definition.StoreFull == logspec.Drop {
 				defer p.giveWay(s.Catalog.Broker)()
 			}
-			return s.serve(ctx, p)
+			return s.serve(ctx, p, version)
 		},
 	}
 }
 
 // serve runs an open partition, until ctx ends or its log fails.
-func (s *Streams) serve(ctx context.Context, p *partition) error {
+func (s *Streams) serve(ctx context.Context, p *partition, version logVersion) error {
 	if err := p.resume(ctx); err != nil {
 		return err
 	}
@@ -248,13 +270,16 @@ func (s *Streams) serve(ctx context.Context, p *partition) error {
 	if err != nil {
 		return err
 	}
+	if err := p.watch.takeOver(ctx, p, version); err != nil {
+		return err
+	}
 	ctx, stop := context.WithCancel(ctx)
 	var recording sync.WaitGroup
 	defer recording.Wait()
 	defer stop()
-	recording.Go(func() {
-		p.recordGaps(ctx, func() bool { return s.Catalog.Broker.Stalled() == nil })
-	})
+	canWrite := func() bool { return s.Catalog.Broker.Stalled() == nil }
+	recording.Go(func() { p.recordGaps(ctx, canWrite) })
+	recording.Go(func() { p.watch.follow(ctx, p, canWrite) })
 	s.owners.local.Store(p.id, p)
 	defer s.owners.local.Delete(p.id)
 	return p.maintain(ctx, eras)
@@ -272,8 +297,8 @@ func (s *Streams) dropped(clientID string, _ broker.DropCause, _ string) {
 	owner, _ := catalog.OwnerOf(clientID)
 	if r := s.runningOf(s.Find(owner.Tenant, owner.Name)); r != nil {
 		r.dropped.add(1)
-		if missed := r.misses[clientID]; missed != nil {
-			missed.add()
+		if w := r.watches[clientID]; w != nil {
+			w.misses.add()
 		}
 	}
 }

@@ -64,6 +64,9 @@ const (
 	// trimPeriod is how often a partition is trimmed, unless it is far beyond a limit. Fewer trims
 	// write less, which spares SD cards.
 	trimPeriod = 10 * time.Second
+	// clockPatience is for how long a run deletes nothing for its age. A machine that has booted
+	// with a clock far ahead has got the right time by then.
+	clockPatience = 10 * time.Minute
 	// slackDivisor gives the excess at which a partition is trimmed early: 5 % of a limit.
 	slackDivisor = 20
 	// maxEvicted is how many evicted messages of a history make it trim early. It then spares the
@@ -214,9 +217,10 @@ func (t *trimmer) trimOldest(ctx context.Context) error {
 	}
 	cut := int64(0)
 	defer func() { t.countCut(cut) }()
+	mayExpire := !time.Now().Before(p.expiresFrom)
 	mustGo := func(m *store.Message) bool {
 		if p.limits.age > 0 && dates.AgeOf(m.Accepted) > p.limits.age {
-			return true
+			return mayExpire || p.history == nil && t.exceeds(size)
 		}
 		isCut := p.history == nil && t.exceeds(size)
 		if isCut {

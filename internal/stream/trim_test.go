@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/uniomq/unio/broker"
@@ -51,23 +52,28 @@ func TestAStreamStaysWithinMaxBytesAndCountsWhatAReaderMisses(t *testing.T) {
 	}
 }
 
-// A partition is trimmed when it is opened, so a change of the definition spares the wait.
-func TestOldMessagesAreTrimmed(t *testing.T) {
+func TestOldMessagesAreTrimmedFromTheTenthMinuteOfARunOn(t *testing.T) {
 	t.Parallel()
 	for _, keep := range []string{"", "keep = 5"} {
-		h := newSite(t, nil, "[stream.s]\nfilters = ['#']\n"+keep)
-		for _, hours := range []int{30, 25, 23, 1} {
-			at := time.Now().Add(-time.Duration(hours) * time.Hour).UnixMilli()
-			h.publish(strconv.Itoa(hours), strconv.Itoa(hours), at)
-		}
-		h.reload("[stream.s]\nfilters = ['#']\nmax_age = '1d'\n" + keep)
-		h.awaitMessages(2)
-		if got := h.all(Selection{}); got != "[23 1]" {
-			t.Errorf("%q: got %s", keep, got)
-		}
-		if got := h.partition().status().Topics; keep != "" && got != 2 {
-			t.Errorf("the history has %d topics", got)
-		}
+		synctest.Test(t, func(t *testing.T) {
+			h := newSite(t, nil, "[stream.s]\nfilters = ['#']\nmax_age = '1d'\n"+keep)
+			for _, hours := range []int{30, 25, 23, 1} {
+				at := time.Now().Add(-time.Duration(hours) * time.Hour).UnixMilli()
+				h.publish(strconv.Itoa(hours), strconv.Itoa(hours), at)
+			}
+			<-time.After(10*time.Minute - time.Second)
+			if got := h.all(Selection{}); got != "[30 25 23 1]" {
+				t.Errorf("%q: in the first ten minutes, got %s", keep, got)
+			}
+			<-time.After(2 * trimPeriod)
+			h.awaitMessages(2)
+			if got := h.all(Selection{}); got != "[23 1]" {
+				t.Errorf("%q: got %s", keep, got)
+			}
+			if got := h.partition().status().Topics; keep != "" && got != 2 {
+				t.Errorf("the history has %d topics", got)
+			}
+		})
 	}
 }
 

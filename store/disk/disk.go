@@ -420,6 +420,10 @@ func (s *Store) failed() error {
 	return nil
 }
 
+// Failure returns why the store has failed or has discarded writes, or nil. Close does not repeat
+// that error, so only this tells afterwards whether the disk has got everything.
+func (s *Store) Failure() error { return s.failed() }
+
 // Full implements store.Store.
 func (s *Store) Full() bool { return s.space.full.Load() || s.Stalled() != nil }
 

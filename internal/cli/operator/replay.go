@@ -42,7 +42,7 @@ broker goes on if the command is interrupted: 'unio stream cancel ID' ends the r
 			path := "/streams/" + url.PathEscape(args[0]) + "/replay"
 			err := c.Do(cmd.Context(), http.MethodPost, path, t.query(), &request, &r)
 			if !r.CutBefore.IsZero() {
-				warnOfCut(cmd, r.CutBefore.Format(time.RFC3339Nano))
+				warnOfCut(cmd, r.CutBefore.Format(time.RFC3339Nano), r.CutQoS)
 			}
 			if err == nil && !detach {
 				fmt.Fprintf(cmd.ErrOrStderr(), "The replay %s has begun.\n", r.ID)
@@ -95,6 +95,8 @@ func (t *streamTarget) reportReplay(cmd *cobra.Command, r *replay.Replay) (err e
 		err = writeJSON(out, r)
 	case r.State == replay.Running:
 		_, err = fmt.Fprintf(out, "The replay %s has begun.\n", r.ID)
+	case r.Outcome() == replay.Incomplete:
+		_, err = fmt.Fprintf(out, "Published %s. The replay is incomplete.\n", messages(r.Published))
 	default:
 		_, err = fmt.Fprintf(out, "Published %s.\n", messages(r.Published))
 	}
@@ -117,7 +119,7 @@ func (t *streamTarget) listReplays() *cobra.Command {
 	names := []string{"ID", "STREAM", "PREFIX", "STATE", "AGE", "PUBLISHED", "LEFT OUT", "ERROR"}
 	row := func(r *replay.Replay) []cell {
 		return []cell{
-			text(r.ID), text(r.Stream), text(r.Prefix), text(r.State), age(r.Began),
+			text(r.ID), text(r.Stream), text(r.Prefix), text(r.Outcome()), age(r.Began),
 			number(count(r.Published)), number(count(r.Refused + r.Missed)), text(r.Error),
 		}
 	}

@@ -131,11 +131,16 @@ func withZone(text string, zone *time.Location) string {
 }
 
 // warnOfCut says from which time on a stream is complete, unless that is "".
-func warnOfCut(cmd *cobra.Command, at string) {
-	if at != "" {
-		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: the stream lacks messages from before %s, "+
-			"so the range is complete only from then on.\n", printable(at))
+func warnOfCut(cmd *cobra.Command, at, qos string) {
+	if at == "" {
+		return
 	}
+	lacking := "messages"
+	if qos == "0" {
+		lacking = "messages at QoS 0"
+	}
+	fmt.Fprintf(cmd.ErrOrStderr(), "Warning: the stream may lack %s from before %s, "+
+		"so the range is complete only from then on.\n", lacking, printable(at))
 }
 
 // warnOfOmissions says what the aggregates of a statement have left out.
@@ -165,7 +170,7 @@ func copyPages(cmd *cobra.Command, c *client.Client, path string, query url.Valu
 		}
 		n, _ := strconv.Atoi(answer.Header.Get("Unio-Missed")) // It may be absent.
 		missed += n
-		warnOfCut(cmd, answer.Header.Get("Unio-Cut-Before"))
+		warnOfCut(cmd, answer.Header.Get("Unio-Cut-Before"), answer.Header.Get("Unio-Cut-Qos"))
 		warnOfOmissions(cmd, answer.Header)
 		cursor := answer.Header.Get("Unio-Cursor")
 		if cursor == "" {

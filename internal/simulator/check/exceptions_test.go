@@ -423,7 +423,7 @@ var dropBorders = []border{
 		s.fault(plan.CutLink, 0, 111, 112).Sites = nil
 	}},
 	{"stream-drops", func(s stage, which side) {
-		s.create(plan.Object{Kind: plan.Stream, Space: plan.QuietTenant})
+		admitGap(s.create(plan.Object{Kind: plan.Stream, Space: plan.QuietTenant}), 10, 11)
 		s.fault(plan.DiskFull, 0, 9, 12)
 		publisher := s.join(plan.Client{Space: plan.QuietTenant})
 		for range either(which, 1, 2) {
@@ -432,7 +432,7 @@ var dropBorders = []border{
 		countDrop(s, inside, streamDrops)
 	}},
 	{"stream-drops, with little room", func(s stage, which side) {
-		s.create(plan.Object{Kind: plan.Stream, Space: plan.QuietTenant})
+		admitGap(s.create(plan.Object{Kind: plan.Stream, Space: plan.QuietTenant}), 10, 11)
 		s.Sites[0].Shortages = []history.Period{{To: seconds(either(which, 7.5, 6.5))}}
 		publish(s.join(plan.Client{Space: plan.QuietTenant}), 1, 10)
 		countDrop(s, inside, streamDrops)

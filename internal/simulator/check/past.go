@@ -106,39 +106,62 @@ func (tl *timeline) hasStoredSince(site int, at time.Duration) bool {
 	})
 }
 
-// checkCoverage asks that a stream of a single broker says that it is incomplete if it lacks a
-// message that was routed, and otherwise only if something may have been kept from it.
+// checkCoverage asks that a stream has a gap wherever it lacks a message that was routed, and none
+// unless something may have been kept from it.
 func (m *model) checkCoverage(o *history.Object, inputs []*publication, got *inbox) {
-	if m.setup.IsCluster(o.Site) || o.Keep > 0 || m.hadEver(never, plan.SetClock, plan.BootAhead) {
+	if o.Keep > 0 || m.hadEver(never, plan.SetClock, plan.BootAhead, plan.WrongClock) {
 		return
 	}
 	v := violation{rule: wrongCoverage, at: m.Settled, site: o.Site, object: o}
-	m.count("a stream that says from when on it is complete")
-	hasCause := len(o.Absences) > 0 || m.hadEver(never, diskFaults...) ||
-		o.Space.IsTenant() && m.hadLittleRoom(o.Site, -never, never)
-	if o.CutBefore != nil && !hasCause {
-		m.report(v, "the stream %s says without a cause that it is incomplete", o.Name)
+	if !m.mayHaveGaps(o) {
+		m.count("a stream that must say that it is complete")
+		if o.CutBefore != nil || len(o.Gaps) > 0 {
+			m.report(v, "the stream %s says without a cause that it is incomplete, with the gaps %v",
+				o.Name, o.Gaps)
+		}
 	}
 	begins := o.Created
-	if m.had(begins, begins, diskFaults...) { // It is opened once the store can write.
+	switch {
+	case o.InFile && m.setup.IsCluster(o.Site): // It begins once its owner has opened it.
+		begins = m.calmAfter(o.Site, begins+moment)
+	case m.had(begins, begins, diskFaults...): // It is opened once the store can write.
 		begins = m.calmAfter(o.Site, begins)
 	}
 	for _, p := range inputs {
-		seen, isRouted := m.firstSeen[p.message.ID]
-		if !isRouted || p.route != direct || p.earliest <= begins || p.message.Clears ||
+		routedBy, isSeen := m.firstSeen[p.message.ID]
+		if !isSeen {
+			routedBy = p.latest
+		}
+		if !isSeen && !p.certain || p.route != direct || p.earliest <= begins || p.message.Clears ||
 			len(got.seen[p.arrivalIn(o.Space)]) > 0 {
 			continue
 		}
-		// A crash loses what was not acknowledged.
-		isDurable := p.certain && p.qos > 0
-		if !isDurable && m.had(p.earliest, m.calmAfter(o.Site, seen+2*while), processEnds...) {
-			m.waive("a message that a stream may have lost in a crash")
-			continue
-		}
 		m.count("a message whose absence a stream must admit")
-		if o.CutBefore == nil || *o.CutBefore < p.earliest {
+		isAcknowledged := p.qos > 0 && p.message.Acknowledged()
+		admits := func(gap history.Gap) bool {
+			return gap.Overlaps(p.earliest, routedBy) && !(gap.OnlyQoS0 && isAcknowledged)
+		}
+		if o.CutBefore == nil || *o.CutBefore < p.earliest || !slices.ContainsFunc(o.Gaps, admits) {
 			v.publication = p
-			m.report(v, "the stream %s lacks %v, and says that it is complete", o.Name, p)
+			m.report(v, "the stream %s lacks %v, and has only the gaps %v", o.Name, p, o.Gaps)
 		}
 	}
 }
+
+// mayHaveGaps reports whether a stream cannot know that it has all messages. A single broker knows
+// that also after an orderly restart. A cluster knows it only while no node or link is disturbed.
+func (m *model) mayHaveGaps(o *history.Object) bool {
+	isCause := func(d *history.Disturbance) bool {
+		if m.setup.IsCluster(o.Site) {
+			return slices.Contains(d.Sites, o.Site) && !slices.Contains(definitionChanges, d.Do)
+		}
+		isOrderly := d.Do == plan.Restart || d.Do == plan.StopAll
+		return slices.Contains(d.Sites, o.Site) && slices.Contains(processEnds, d.Do) && !isOrderly
+	}
+	return len(o.Absences) > 0 || m.hadEver(never, diskFaults...) ||
+		o.Space.IsTenant() && m.hadLittleRoom(o.Site, -never, never) ||
+		slices.ContainsFunc(m.Disturbances, isCause)
+}
+
+// definitionChanges leave all nodes and links alone.
+var definitionChanges = []plan.Action{plan.Create, plan.Edit, plan.Delete, plan.Reload}

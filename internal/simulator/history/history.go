@@ -199,6 +199,13 @@ type Object struct {
 	DeadLetters []*Delivery
 	// CutBefore is the time from which a stream says that it is complete, or nil.
 	CutBefore *time.Duration
+	Gaps      []Gap // These are the times in which a stream says that it may lack messages.
+}
+
+// Gap is a time in which a stream may lack messages.
+type Gap struct {
+	Period
+	OnlyQoS0 bool
 }
 
 // Site has the metrics of all nodes of a site.

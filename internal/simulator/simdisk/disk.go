@@ -15,6 +15,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -137,6 +138,9 @@ func (d *Disk) Detach(powerCut bool) error {
 	if err := d.mountCopyOf(old.dir); err != nil {
 		return err
 	}
+	if err := keepWitnesses(old, d.current); err != nil {
+		return err
+	}
 	if !powerCut {
 		return nil
 	}
@@ -197,6 +201,23 @@ func (d *Disk) FlipBit(pattern string) (bool, error) {
 	}
 	data[d.random.IntN(len(data))] ^= 1 << d.random.IntN(8)
 	return true, os.WriteFile(path, data, 0o600)
+}
+
+// keepWitnesses keeps the inodes of the files by which streams tell a store from its copy.
+func keepWitnesses(old, next *Mount) error {
+	for _, name := range next.names() {
+		if !strings.HasPrefix(filepath.Base(name), "run-") {
+			continue
+		}
+		path := filepath.Join(next.dir, name)
+		if err := os.Remove(path); err != nil {
+			return err
+		}
+		if err := os.Link(filepath.Join(old.dir, name), path); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // mountCopyOf makes a new Mount the current one. It is empty if from is "".

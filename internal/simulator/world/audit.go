@@ -60,6 +60,33 @@ func (o *object) readStream(api *adminClient, now time.Duration) (err error) {
 		return fmt.Errorf("%s has %d messages from the oldest on, and %d others from the newest on",
 			o.Name, len(o.Content), len(reversed))
 	}
+	if err != nil {
+		return err
+	}
+	return o.readGaps(api, began.Add(-now))
+}
+
+// readGaps asks for a chart of a field that no message has. At zero, the time of the plan was 0.
+func (o *object) readGaps(api *adminClient, zero time.Time) error {
+	query := url.Values{"stream": {o.Name}, "filter": {o.Filter}, "field": {"none"}}
+	_, owner, _ := strings.Cut(o.path(""), "?")
+	request := "GET /api/v1/buckets?" + owner + "&" + query.Encode()
+	body, _, err := api.fetch(request, nil, requestTimeout)
+	if err != nil {
+		return err
+	}
+	var chart struct {
+		Gaps []struct {
+			From, To int64
+			QoS      string
+		}
+	}
+	err = json.Unmarshal(body, &chart)
+	for _, gap := range chart.Gaps {
+		from, to := time.UnixMilli(gap.From).Sub(zero), time.UnixMilli(gap.To).Sub(zero)
+		o.Gaps = append(o.Gaps,
+			history.Gap{Period: history.Period{From: from, To: to}, OnlyQoS0: gap.QoS == "0"})
+	}
 	return err
 }
 

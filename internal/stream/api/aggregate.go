@@ -36,12 +36,12 @@ type aggregateQuery struct {
 	reader     *stream.Reader
 	groups     stream.Aggregation
 
-	unread    []stream.Entry // The reader has passed these, and the groups lack them.
-	isAtEnd   bool           // The reader has passed all messages.
-	missed    int64
-	failed    int64
-	failure   string // This says why the first message has failed.
-	cutBefore int64
+	unread  []stream.Entry // The reader has passed these, and the groups lack them.
+	isAtEnd bool           // The reader has passed all messages.
+	missed  int64
+	failed  int64
+	failure string // This says why the first message has failed.
+	cut     stream.Cut
 }
 
 // aggregate returns the next page of a query with aggregates. groups is for its first page.
@@ -77,9 +77,7 @@ func (s *routes) aggregate(
 	out.Body, out.Missed = table.bytes(), a.missed
 	out.Skipped, out.Failed = a.groups.Skipped(), a.failed
 	out.Failure = url.PathEscape(strings.ToValidUTF8(a.failure, "?"))
-	if a.cutBefore != 0 {
-		out.CutBefore = stream.DateOf(a.cutBefore).Format(time.RFC3339Nano)
-	}
+	out.setCut(a.cut)
 	return out, nil
 }
 
@@ -109,7 +107,7 @@ func (s *routes) openAggregate(
 	a.reader, err = s.NewReader(ctx, q.stream, sel, stream.Start{})
 	wantsOnlyLast := sel.From == 0 && sel.To == 0 && sel.PerTopic > 0
 	if err == nil && !wantsOnlyLast {
-		a.cutBefore, err = a.reader.CutBefore(ctx)
+		a.cut, err = a.reader.Cut(ctx)
 	}
 	return a, err
 }

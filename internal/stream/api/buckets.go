@@ -43,15 +43,17 @@ type TopicBuckets struct {
 	Series        []BucketSeries `json:"series" nullable:"false" doc:"those that have a number in the range, by topic and field"`
 	Partial       bool           `json:"partial" doc:"the time ran out: repeat the request, which goes on from there"`
 	PartialBefore int64          `json:"partial_before,omitempty" doc:"with partial, the buckets before this time are missing"`
-	CutBefore     int64          `json:"cut_before,omitempty" doc:"is set if the stream lacks a part of the range; it is complete from this time on"`
-	Gaps          []TimeGap      `json:"gaps,omitempty" doc:"the times in the range in which the stream has missed messages, oldest first"`
+	CutBefore     int64          `json:"cut_before,omitempty" doc:"is set if the stream may lack a part of the range; it is complete from this time on"`
+	CutQoS        string         `json:"cut_qos,omitempty" enum:"0,any" doc:"with cut_before, the QoS of the messages that may be missing"`
+	Gaps          []TimeGap      `json:"gaps,omitempty" doc:"the times in the range in which the stream may lack messages, oldest first"`
 	Skipped       int64          `json:"skipped,omitempty" doc:"how many messages are left out, because their payloads are too large or too complex to parse"`
 }
 
-// A TimeGap is a time in which a stream has missed messages.
+// A TimeGap is a time in which a stream may lack messages.
 type TimeGap struct {
-	From int64 `json:"from" doc:"in milliseconds since 1970; 0 if it is not known"`
-	To   int64 `json:"to"`
+	From int64  `json:"from" doc:"in milliseconds since 1970; 0 if it is not known"`
+	To   int64  `json:"to"`
+	QoS  string `json:"qos" enum:"0,any" doc:"the QoS of the messages that may be missing"`
 }
 
 // BucketSeries has one item in each array for each bucket that is not empty, oldest first.
@@ -104,10 +106,11 @@ func (s *routes) buckets(ctx context.Context, in *bucketsQuery) (*bucketsAnswer,
 		Stream: st.Name, From: q.Grid.From, To: q.Grid.To, Step: q.Grid.Step,
 		Series:  make([]BucketSeries, 0, len(found.Series)),
 		Partial: found.PartialBefore != 0, PartialBefore: found.PartialBefore,
-		CutBefore: found.CutBefore, Skipped: found.Skipped,
+		CutBefore: found.Cut.Before, CutQoS: found.Cut.QoS(), Skipped: found.Skipped,
 	}
 	for _, gap := range found.Gaps {
-		out.Gaps = append(out.Gaps, TimeGap{gap.From, gap.To})
+		qos := stream.Cut{Before: gap.To, OnlyQoS0: gap.OnlyQoS0}.QoS()
+		out.Gaps = append(out.Gaps, TimeGap{gap.From, gap.To, qos})
 	}
 	for _, series := range found.Series {
 		name := strings.TrimPrefix(series.Topic, st.Mount)

@@ -54,7 +54,8 @@ type page struct {
 	ContentType string `header:"Content-Type"`
 	Cursor      string `header:"Unio-Cursor" doc:"is set if more messages may follow"`
 	Missed      int64  `header:"Unio-Missed" doc:"how many messages were trimmed before this page reached them"`
-	CutBefore   string `header:"Unio-Cut-Before" doc:"is set on the first page if the stream lacks a part of the range; it is complete from this time on"`
+	CutBefore   string `header:"Unio-Cut-Before" doc:"is set on the first page if the stream may lack a part of the range; it is complete from this time on"`
+	CutQoS      string `header:"Unio-Cut-Qos" doc:"with Unio-Cut-Before, the QoS of the messages that may be missing: 0 or any"`
 
 	Aggregated string `header:"Unio-Aggregated" doc:"is true for a statement with aggregates: only its last page has lines, and the other headers"`
 	Skipped    int64  `header:"Unio-Skipped" doc:"how many values min, max, avg and sum have left out because they are not numbers"`
@@ -62,6 +63,12 @@ type page struct {
 	Failure    string `header:"Unio-Failure" doc:"the topic and the error of the first of them, percent-encoded"`
 
 	Body []byte
+}
+
+func (p *page) setCut(cut stream.Cut) {
+	if cut.Before != 0 {
+		p.CutBefore, p.CutQoS = stream.DateOf(cut.Before).Format(time.RFC3339Nano), cut.QoS()
+	}
 }
 
 // withLines describes the body of a page.
@@ -202,9 +209,9 @@ func (s *routes) messages(ctx context.Context, in *messagesQuery) (*page, error)
 // noteCut says in a page from which time on the stream is complete, if that is after needed and
 // after the beginning of the range.
 func (q *query) noteCut(ctx context.Context, out *page, needed int64) error {
-	at, err := q.reader.CutBefore(ctx)
-	if at > needed {
-		out.CutBefore = stream.DateOf(at).Format(time.RFC3339Nano)
+	cut, err := q.reader.Cut(ctx)
+	if cut.Before > needed {
+		out.setCut(cut)
 	}
 	return Problem(err)
 }

@@ -1,6 +1,7 @@
 // Package coverage says which messages a partition of a stream has, beyond what its log shows:
 // since when it has its filters, which times it has missed, and which topics have lost messages. It
-// does no I/O. Dates are milliseconds since 1970, as the clock has shown them. See ADR 164.
+// does no I/O. Dates are milliseconds since 1970, as the clock has shown them. See ADRs 164
+// and 176.
 package coverage
 
 import (
@@ -19,8 +20,16 @@ type Record struct {
 	// Evicted has the topics that have lost their oldest messages to the limits of a history.
 	Evicted Topics `json:"evicted,omitempty"`
 	// LostUpTo is an ordinal up to which messages of any topic may be missing.
-	LostUpTo uint64 `json:"lost_up_to,omitempty"`
-	Eras     []Era  `json:"eras,omitempty"` // They are in order.
+	LostUpTo uint64  `json:"lost_up_to,omitempty"`
+	Eras     []Era   `json:"eras,omitempty"` // They are in order.
+	Covered  Covered `json:"covered,omitzero"`
+}
+
+// Covered says up to which date Gaps is known to have all gaps, and which run has had the log then.
+type Covered struct {
+	By      string `json:"by"`
+	Cluster string `json:"cluster,omitempty"` // This is the identity of that run's cluster.
+	Until   int64  `json:"until"`
 }
 
 // Clone returns a copy that shares nothing which is ever changed.

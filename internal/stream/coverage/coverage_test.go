@@ -29,7 +29,7 @@ func TestAFilterThatWasRemovedLeavesAGap(t *testing.T) {
 	r.AddDefinition(Definition{[]string{"a/#"}, 10})
 	r.AddDefinition(Definition{[]string{"b/#"}, 20})
 	for wanted, want := range map[string]string{
-		"a/1": "0 [{10 20 false}]", "b/1": "10 [{20 30 false}]", "c": "0 []",
+		"a/1": "0 [{10 20 false false}]", "b/1": "10 [{20 30 false false}]", "c": "0 []",
 	} {
 		if got := fmt.Sprint(r.Unsubscribed(wanted, []string{"a/#"}, "", 30)); got != want {
 			t.Errorf("%s: got %s, want %s", wanted, got, want)

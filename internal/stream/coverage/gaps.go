@@ -5,13 +5,15 @@ import (
 	"slices"
 )
 
-// A Gap is a time in which the log has missed messages. From is 0 if its beginning is not known.
+// A Gap is a time in which the log may lack messages. From is 0 if its beginning is not known.
 type Gap struct {
 	From int64 `json:"from"`
 	To   int64 `json:"to"`
 	// Open says that the log may still be missing messages. After a crash it has lasted until the
 	// next start.
 	Open bool `json:"open,omitempty"`
+	// OnlyQoS0 says that the log has all messages that were acknowledged in this time.
+	OnlyQoS0 bool `json:"only_qos0,omitempty"`
 }
 
 // Overlaps reports whether a range has a part of the gap. An end of the range may be 0.
@@ -44,7 +46,10 @@ func Join(all []Gap) (joined []Gap) {
 	return joined
 }
 
-func (g *Gap) extend(other Gap) { g.To, g.Open = max(g.To, other.To), g.Open || other.Open }
+func (g *Gap) extend(other Gap) {
+	g.To, g.Open = max(g.To, other.To), g.Open || other.Open
+	g.OnlyQoS0 = g.OnlyQoS0 && other.OnlyQoS0
+}
 
 // AddGap adds a gap. Only the last one that was added can be open.
 func (r *Record) AddGap(g Gap) {
@@ -58,7 +63,8 @@ func (r *Record) AddGap(g Gap) {
 func (r *Record) EndOpenGap(now int64) bool {
 	i := slices.IndexFunc(r.Gaps, func(g Gap) bool { return g.Open })
 	if i >= 0 {
-		r.AddGap(Gap{From: r.Gaps[i].To, To: max(now, r.Gaps[i].To)})
+		open := r.Gaps[i]
+		r.AddGap(Gap{From: open.To, To: max(now, open.To), OnlyQoS0: open.OnlyQoS0})
 	}
 	return i >= 0
 }

@@ -43,6 +43,9 @@ type Cluster interface {
 	AwaitsMailbox() bool
 	Home(id string) string
 	Runs(ctx context.Context, id string) (bool, error)
+	Identity() string
+	LastOutOfReach() time.Time
+	Grace() time.Duration
 }
 
 // Host is the server that has the logs.
@@ -72,8 +75,9 @@ type Spec struct {
 	Version any
 	// Shared says that the cluster replicates the definition, so the owner of the log has it, too.
 	Shared bool
-	// HasPast says that the log is asked about the past, so its earlier filters are recorded.
-	HasPast bool
+	// CoveredBy names this run of the broker if the log is asked about the past. Its record then
+	// has the run that has created it, and its earlier filters.
+	CoveredBy string
 	// Run is called when this node has opened the log, and must return when ctx ends. After any
 	// other return the log is closed, and opened again a second later.
 	Run func(ctx context.Context, l *broker.Log) error

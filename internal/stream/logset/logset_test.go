@@ -135,11 +135,13 @@ func TestALogThatIsDeletedOnAFullDiskIsGone(t *testing.T) {
 
 func TestTheCoverageKeepsItsFormat(t *testing.T) {
 	t.Parallel()
-	golden.Document(t, "coverage", format.Log, func(text []byte) ([]byte, error) {
+	rewrite := func(text []byte) ([]byte, error) {
 		var r record
 		if err := format.Log.Unmarshal(text, &r); err != nil {
 			return nil, err
 		}
 		return format.Log.Marshal(r)
-	})
+	}
+	golden.Document(t, "coverage", format.Log, rewrite)
+	golden.Document(t, "covered", format.Log, rewrite)
 }

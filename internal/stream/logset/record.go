@@ -55,6 +55,12 @@ func (s *Set) remember(spec *Spec, retirement *retired.Mailbox) error {
 	}
 	if !found {
 		r.Cluster = s.Clustered()
+		if spec.CoveredBy != "" {
+			r.Coverage.Covered = coverage.Covered{By: spec.CoveredBy, Until: now}
+			if r.Cluster {
+				r.Coverage.Covered.Cluster = s.Cluster.Identity()
+			}
+		}
 	}
 	had := s.filtersOf(id)
 	if retirement != nil {
@@ -63,7 +69,7 @@ func (s *Set) remember(spec *Spec, retirement *retired.Mailbox) error {
 		r.Revived, had = now, retirement.Filters
 	}
 	wanted := slices.Compact(slices.Sorted(slices.Values(spec.Options.Filters)))
-	hasOtherFilters := spec.HasPast && len(had) > 0 && !slices.Equal(had, wanted)
+	hasOtherFilters := spec.CoveredBy != "" && len(had) > 0 && !slices.Equal(had, wanted)
 	if hasOtherFilters {
 		r.Coverage.AddDefinition(coverage.Definition{Filters: had, Until: now})
 	}

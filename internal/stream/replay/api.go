@@ -95,7 +95,7 @@ func (r *routes) start(ctx context.Context, in *startRequest) (*oneReplay, error
 	if err != nil {
 		return nil, streams.Problem(err)
 	}
-	cut, err := reader.CutBefore(ctx)
+	cut, err := reader.Cut(ctx)
 	if err != nil {
 		return nil, streams.Problem(err)
 	}
@@ -103,7 +103,7 @@ func (r *routes) start(ctx context.Context, in *startRequest) (*oneReplay, error
 		stream: st, reader: reader, allowed: caller.KeepsRights,
 		status: Replay{
 			Stream: st.Name, Prefix: prefix, Filter: b.Filter, Speed: b.Speed, By: caller.Name,
-			CutBefore: stream.DateOf(cut),
+			CutBefore: stream.DateOf(cut.Before), CutQoS: cut.QoS(),
 		},
 	})
 	if err != nil {

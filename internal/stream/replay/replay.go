@@ -68,11 +68,23 @@ type Replay struct {
 	Began     time.Time `json:"began"`
 	Ended     time.Time `json:"ended,omitzero"`
 	Position  time.Time `json:"position,omitzero" doc:"the original time of the last message that it has passed"`
-	CutBefore time.Time `json:"cut_before,omitzero" doc:"is set if the stream lacks a part of the range; it is complete from this time on"`
+	CutBefore time.Time `json:"cut_before,omitzero" doc:"is set if the stream may lack a part of the range; it is complete from this time on"`
+	CutQoS    string    `json:"cut_qos,omitempty" enum:"0,any" doc:"with cut_before, the QoS of the messages that may be missing"`
 	Published int64     `json:"published"`
 	Refused   int64     `json:"refused" doc:"messages that a validation or a limit has refused"`
 	Missed    int64     `json:"missed" doc:"messages that were trimmed before it reached them"`
 	Error     string    `json:"error,omitempty" doc:"why it has failed, why it waits, or the last refusal"`
+}
+
+// Incomplete is the Outcome of a finished replay that may have left out messages of its range.
+const Incomplete = "incomplete"
+
+// Outcome returns State, or Incomplete.
+func (r *Replay) Outcome() string {
+	if r.State == Finished && (!r.CutBefore.IsZero() || r.Refused+r.Missed > 0) {
+		return Incomplete
+	}
+	return r.State
 }
 
 // Replays is the part of a server that runs its replays.
@@ -166,7 +178,7 @@ func (s *Replays) end(j *job, err error) {
 		status.State, status.Error = Failed, err.Error()
 	}
 	text := fmt.Sprintf("The replay %s of the stream %s has published %d messages, and is %s",
-		status.ID, j.stream.Qualified(), status.Published, status.State)
+		status.ID, j.stream.Qualified(), status.Published, status.Outcome())
 	isRunning := func(j *job) bool { return j.status.State == Running }
 	kept := fairbuf.First(slices.DeleteFunc(slices.Clone(s.jobs), isRunning), maxEnded,
 		func(j **job) string { return (*j).stream.Tenant })

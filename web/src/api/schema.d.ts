@@ -4920,9 +4920,14 @@ export interface components {
             by: string;
             /**
              * Format: date-time
-             * @description is set if the stream lacks a part of the range; it is complete from this time on
+             * @description is set if the stream may lack a part of the range; it is complete from this time on
              */
             cut_before?: string;
+            /**
+             * @description with cut_before, the QoS of the messages that may be missing
+             * @enum {string}
+             */
+            cut_qos?: "0" | "any";
             /** Format: date-time */
             ended?: string;
             /** @description why it has failed, why it waits, or the last refusal */
@@ -5505,6 +5510,11 @@ export interface components {
              * @description in milliseconds since 1970; 0 if it is not known
              */
             from: number;
+            /**
+             * @description the QoS of the messages that may be missing
+             * @enum {string}
+             */
+            qos: "0" | "any";
             /** Format: int64 */
             to: number;
         };
@@ -5575,15 +5585,20 @@ export interface components {
         TopicBuckets: {
             /**
              * Format: int64
-             * @description is set if the stream lacks a part of the range; it is complete from this time on
+             * @description is set if the stream may lack a part of the range; it is complete from this time on
              */
             cut_before?: number;
+            /**
+             * @description with cut_before, the QoS of the messages that may be missing
+             * @enum {string}
+             */
+            cut_qos?: "0" | "any";
             /**
              * Format: int64
              * @description the start of the first bucket, in milliseconds since 1970
              */
             from: number;
-            /** @description the times in the range in which the stream has missed messages, oldest first */
+            /** @description the times in the range in which the stream may lack messages, oldest first */
             gaps?: components["schemas"]["TimeGap"][];
             /** @description the time ran out: repeat the request, which goes on from there */
             partial: boolean;
@@ -14592,6 +14607,7 @@ export interface operations {
                     "Unio-Aggregated"?: string;
                     "Unio-Cursor"?: string;
                     "Unio-Cut-Before"?: string;
+                    "Unio-Cut-Qos"?: string;
                     "Unio-Failed"?: number;
                     "Unio-Failure"?: string;
                     "Unio-Missed"?: number;
@@ -14802,6 +14818,7 @@ export interface operations {
                     "Unio-Aggregated"?: string;
                     "Unio-Cursor"?: string;
                     "Unio-Cut-Before"?: string;
+                    "Unio-Cut-Qos"?: string;
                     "Unio-Failed"?: number;
                     "Unio-Failure"?: string;
                     "Unio-Missed"?: number;

@@ -11,7 +11,8 @@ export type Values = {
   period?: readonly [from: number, to: number]
   step: number // the seconds of a bucket, or 0 if each value is that of one message
   cutBefore?: number // the stream may lack earlier messages
-  gaps?: readonly Pause[] // the stream has missed the messages of these times
+  cutQoS?: string // it is '0' if only messages at QoS 0 may be missing
+  gaps?: readonly Pause[] // the stream may lack messages of these times
   skipped?: number // so many messages were too large or too complex to parse
   partial?: boolean // the broker has not read the whole range yet
   partialBefore?: number // with partial, the values before this time are missing
@@ -68,6 +69,7 @@ async function readBuckets(filter: string, fields: readonly string[], range: Ran
     period: [found.from / 1000, found.to / 1000],
     step: found.step / 1000,
     cutBefore: found.cut_before && found.cut_before / 1000,
+    cutQoS: found.cut_qos,
     gaps: found.gaps?.map(({ from, to }) => ({ from: (from || to) / 1000, to: to / 1000 })),
     skipped: found.skipped,
     partial: found.partial,

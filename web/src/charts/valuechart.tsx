@@ -1,6 +1,7 @@
 import { useMemo } from 'react'
 import { span } from '../format/number'
 import { recentTime, timeAt } from '../format/time'
+import { lacking } from '../pages/streams/cut'
 import { Chart } from '../ui/chart'
 import type { Line } from '../ui/chartoptions'
 import type { Values } from './buckets'
@@ -9,7 +10,7 @@ import { restartsOf, useMarks } from './marks'
 import { useRange } from './range'
 import { linesOf, valueText } from './series'
 
-function noteOf({ series, step, cutBefore, gaps, skipped, partial }: Values, lines: readonly Line[]): string {
+function noteOf({ series, step, cutBefore, cutQoS, gaps, skipped, partial }: Values, lines: readonly Line[]): string {
   const shading = lines.some((l) => l.band) ? ', shaded from minimum to maximum' : ''
   const method = step > 0 ? `Average over ${span(step)}${shading}` : 'Each message is a point'
   const sentences = [
@@ -17,7 +18,8 @@ function noteOf({ series, step, cutBefore, gaps, skipped, partial }: Values, lin
     series.length > lines.length && `${lines.length} of ${series.length} series are drawn: narrow the filter`,
     partial && 'Older values are still being read',
     cutBefore && `The history is complete only from ${recentTime(timeAt(cutBefore))}`,
-    gaps && `The stream has missed messages ${gaps.length === 1 ? 'once' : `${gaps.length} times`} in this range`,
+    gaps &&
+      `The stream may have missed ${lacking(cutQoS)} ${gaps.length === 1 ? 'once' : `${gaps.length} times`} in this range`,
     skipped && `Messages that are too large for a chart are left out: ${skipped}`,
   ]
   return sentences.filter(Boolean).join('. ')

@@ -44,6 +44,23 @@ func TestAReplayPublishesARangeInOrder(t *testing.T) {
 	}
 }
 
+func TestAReplayOfARangeWithAGapIsIncomplete(t *testing.T) {
+	s := start(t)
+	s.do("PUT", "/streams/plant", object{"filters": []string{"plant/#"}, "max_bytes": "1M"}, nil)
+	pub := s.connect("pub")
+	count(pub, "plant/a", 1, 3)
+	s.do("POST", replayPath, object{"prefix": "test"}, nil)
+	if r := s.awaitReplay("", replay.Finished); r.Outcome() != replay.Finished {
+		t.Errorf("without a gap, got %+v", r)
+	}
+	pub.Publish("plant/a", strings.Repeat("9", 900_000), 1) // It is too large for the stream.
+	s.do("POST", replayPath, object{"prefix": "test"}, nil)
+	r := s.awaitReplay("", replay.Finished)
+	if r.Outcome() != replay.Incomplete || r.CutQoS != "any" || r.Published != 3 {
+		t.Errorf("got %+v", r)
+	}
+}
+
 func TestAReplayKeepsThePaceAndCanBeCancelled(t *testing.T) {
 	s := start(t)
 	sub, began := s.connect("sub", "test/#"), time.Now().Add(-time.Hour)

@@ -39,8 +39,8 @@ export function Browse({ name, tenant }: { name: string; tenant?: string }) {
         limit: pageSize,
         cursor: pageParam,
       } as const
-      const { text, cursor, cutBefore, aggregated } = await fetchResults(name, query, signal)
-      return { entries: sql ? resultsOf(text) : entriesOf(text), cursor, cutBefore, aggregated }
+      const { text, cursor, cutBefore, cutQoS, aggregated } = await fetchResults(name, query, signal)
+      return { entries: sql ? resultsOf(text) : entriesOf(text), cursor, cutBefore, cutQoS, aggregated }
     },
     getNextPageParam: (page) => page.cursor,
   })
@@ -62,7 +62,7 @@ export function Browse({ name, tenant }: { name: string; tenant?: string }) {
           <RequestError error={found.error} />
         </div>
       )}
-      {cutBefore && <p className="panel-body warn">{cutWarning(cutBefore)}</p>}
+      {cutBefore && <p className="panel-body warn">{cutWarning(cutBefore, found.data?.pages[0]?.cutQoS)}</p>}
       {found.isPending && <Loading />}
       {aggregated && <Aggregates key={found.dataUpdatedAt} all={entries} omissions={aggregated} />}
       {!aggregated &&

@@ -29,7 +29,7 @@ export type Query = Selection & {
 }
 
 // A TextPage is a response as it came. It has a cursor if more may follow, and may be empty even then.
-export type TextPage = { text: string; cursor?: string; cutBefore?: string; aggregated?: Omissions }
+export type TextPage = { text: string; cursor?: string; cutBefore?: string; cutQoS?: string; aggregated?: Omissions }
 
 // Omissions say what the aggregates of a statement have left out.
 export type Omissions = { missed: number; skipped: number; failed: number; failure: string }
@@ -48,6 +48,7 @@ const textPageOf = ({ data, response }: { data?: string; response: Response }): 
   text: data ?? '',
   cursor: response.headers.get('Unio-Cursor') ?? undefined,
   cutBefore: response.headers.get('Unio-Cut-Before') ?? undefined,
+  cutQoS: response.headers.get('Unio-Cut-Qos') ?? undefined,
   aggregated: response.headers.get('Unio-Aggregated') ? omissionsOf(response.headers) : undefined,
 })
 

@@ -9,6 +9,7 @@ import { State } from '../../ui/state'
 import { Table } from '../../ui/table'
 import { sayError } from '../../ui/toast'
 import { useInterval } from '../things/queries'
+import { cutWarning } from './cut'
 import { useRefresh } from './queries'
 
 const marks = { running: 'on', finished: 'off', cancelled: 'off', failed: 'bad' } as const
@@ -21,10 +22,12 @@ function ReplayRow({ of: r, tenant }: { of: Schemas['Replay']; tenant?: string }
     onError: sayError,
     onSettled: useRefresh('replays'),
   })
+  const isIncomplete = r.state === 'finished' && (r.cut_before !== undefined || r.refused + r.missed > 0)
   return (
     <tr>
       <td className="break">
-        <State kind={marks[r.state]}>{r.state}</State>
+        <State kind={marks[r.state]}>{isIncomplete ? 'incomplete' : r.state}</State>
+        {r.cut_before && <p className="warn">{cutWarning(r.cut_before, r.cut_qos)}</p>}
         {r.error && r.state !== 'cancelled' && <p className="bad">{r.error}</p>}
       </td>
       <td className="mono break">
