@@ -130,6 +130,20 @@ func TestFlappingNamesTheMostFrequentCause(t *testing.T) {
 		"the client closed the connection without DISCONNECT")
 }
 
+func TestTheClientsOfARemovedUserAreNotMissing(t *testing.T) {
+	t.Parallel()
+	d, path := withUsers(t)
+	for i := range 7 {
+		servertest.MustConnect(t, d.Addrs()[0], mqtt.Connect{
+			Version: mqtt.V5, ClientID: fmt.Sprint("lamp-", i), HasUsername: true,
+			Username: []string{"ann", "bob"}[i%2], HasPassword: true, Password: []byte("secret"),
+		})
+	}
+	d.do("DELETE", "/users", nil, nil, "file", path, "name", "bob")
+	d.do("PUT", "/users", map[string]string{"file": path, "name": "ann", "password": "other"}, nil)
+	d.awaitProblem("missing", "warning", "4 clients left")
+}
+
 func TestAFailingFlowIsAnError(t *testing.T) {
 	t.Parallel()
 	d := start(t, func(cfg *config.Config) {
