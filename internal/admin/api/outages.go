@@ -9,7 +9,6 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/lib/clip"
 	"github.com/uniomq/unio/internal/observe/eventlog/roster"
@@ -40,14 +39,15 @@ func (l *clients) attendancesHere(
 
 // isOfRemovedUser reports whether the listener of a client would refuse its user with any password.
 func (l *clients) isOfRemovedUser(c roster.MissingClient) bool {
-	isItsListener := func(at config.Listener) bool { return at.Name() == c.Listener }
-	if c.User == "" || !slices.ContainsFunc(l.Config().Listeners, isItsListener) {
+	asksForPassword := func(at config.Listener) bool {
+		return at.Name() == c.Listener && !at.IdentityAsUsername && !at.SubjectAsUsername
+	}
+	if c.User == "" || !slices.ContainsFunc(l.Config().Listeners, asksForPassword) {
 		return false
 	}
 	d, _ := l.Access.Authenticator.Foresee(
 		&broker.Client{Username: c.User, HasUsername: true, Listener: c.Listener})
-	mayHaveCertificate := func(said auth.Said) bool { return said.Backend == auth.TransportName }
-	return d != nil && !d.Allowed && !slices.ContainsFunc(d.Said, mayHaveCertificate)
+	return d != nil && !d.Allowed
 }
 
 // missingClients returns a finding for each group of clients that have left together.
