@@ -169,7 +169,7 @@ func (b *backfill) open(ctx context.Context) (*stream.Reader, error) {
 // A CutBackfill says that an action has begun with less than the whole past.
 type CutBackfill struct {
 	Stream string    `json:"stream"`
-	Before time.Time `json:"before" doc:"the limits of the stream had removed messages from before this time"`
+	Before time.Time `json:"before" doc:"the stream may have lacked messages from before this time"`
 	Began  time.Time `json:"began"`
 }
 
@@ -177,8 +177,8 @@ func (b *backfill) reportCut(st *catalog.Stream, at int64) {
 	r := b.in.r
 	cut := &CutBackfill{Stream: st.Name, Before: stream.DateOf(at), Began: clock.Now().UTC()}
 	r.status.cutBackfill.Store(cut)
-	r.f.s.o.Log.Warn(fmt.Sprintf("The action %s does not get all earlier messages: the stream %s "+
-		"has removed some from before %s.", r.id[len(mailboxIDs):], st.Name,
+	r.f.s.o.Log.Warn(fmt.Sprintf("The action %s may not get all earlier messages: the stream %s "+
+		"may lack some from before %s.", r.id[len(mailboxIDs):], st.Name,
 		cut.Before.Format(time.RFC3339)))
 }
 

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/simulator/history"
-	"github.com/uniomq/unio/internal/simulator/plan"
 )
 
 // checkDeliveries looks at what each session has got: whether it was entitled to it, whether it has
@@ -163,11 +162,10 @@ func (m *model) checkOrder(order orderCheck, v violation) {
 		return // It has changed its lane on the way.
 	}
 	isLive := v.subscription != nil && v.subscription.source == live
-	// flows-state.md: a flow that has a mode keeps the order only for each key, which is the topic.
-	isWebhook := v.object != nil && v.object.Mode == plan.Webhook && !v.object.Toggles
+	// flows.md: a webhook gets a request for each message, in the order of each topic.
 	switch {
 	case key.qos0:
-	case p.route == direct && (isLive || isWebhook):
+	case p.route == direct && isLive:
 		key.topic = ""
 	case p.route == byFlow && p.parent.route == direct && isLive:
 		key.topic = p.flow.Name

@@ -3755,7 +3755,7 @@ export interface components {
         FlowCutBackfill: {
             /**
              * Format: date-time
-             * @description the limits of the stream had removed messages from before this time
+             * @description the stream may have lacked messages from before this time
              */
             before: string;
             /** Format: date-time */
