@@ -115,7 +115,10 @@ func (m *model) checkCoverage(o *history.Object, inputs []*publication, got *inb
 	v := violation{rule: wrongCoverage, at: m.Settled, site: o.Site, object: o}
 	if !m.mayHaveGaps(o) {
 		m.count("a stream that must say that it is complete")
-		if o.CutBefore != nil || len(o.Gaps) > 0 {
+		// A cluster has been formed before the plan begins, and its nodes were not all in reach then.
+		counts := func(end time.Duration) bool { return end > 0 || !m.setup.IsCluster(o.Site) }
+		hasGap := slices.ContainsFunc(o.Gaps, func(gap history.Gap) bool { return counts(gap.To) })
+		if hasGap || o.CutBefore != nil && counts(*o.CutBefore) {
 			m.report(v, "the stream %s says without a cause that it is incomplete, with the gaps %v",
 				o.Name, o.Gaps)
 		}
