@@ -23,8 +23,15 @@ const bridgeProperty = "unio-bridge"
 
 // findBridgeProperty returns the value of bridgeProperty, and whether p has it.
 func findBridgeProperty(p *mqtt.Properties) (value string, found bool) {
+	return findUserProperty(p, bridgeProperty)
+}
+
+func findUserProperty(p *mqtt.Properties, name string) (value string, found bool) {
+	if !p.Has(mqtt.PropUser) {
+		return "", false
+	}
 	for _, u := range p.User {
-		if string(u.Name) == bridgeProperty {
+		if string(u.Name) == name {
 			return string(u.Value), true
 		}
 	}
@@ -58,24 +65,24 @@ func (n *negotiation) recognizeBridge() {
 // message again that this broker has had for two seconds, so it must be synced by then.
 func (c *conn) isRemoteLink() bool { return c.joinsBrokers && c.ns.role.hello() == nil }
 
-// unretainedTopic is that of the empty message by which a server tells a Link that it has not
-// retained a message at QoS 0. No client can publish there.
-const unretainedTopic = "$SYS/unio/unretained"
+// unretainedTopic is that of the message by which a server tells a Link that it has not retained a
+// message at QoS 0. No client can publish there. The payload says whether subscribers have got it.
+const unretainedTopic, refusedValue, deliveredValue = "$SYS/unio/unretained", "refused", "delivered"
 
 // reportUnretained makes another Unio's Link send the values again that nothing has confirmed yet.
 // It leaves at once, ahead of the PINGRESP that would confirm them.
-func (c *conn) reportUnretained(bt *batch) {
+func (c *conn) reportUnretained(bt *batch, fate string) {
 	c.Lock()
 	defer c.Unlock()
 	if c.phase < session.Closing {
-		bt.packet(c, &mqtt.Publish{Topic: []byte(unretainedTopic)})
+		bt.packet(c, &mqtt.Publish{Topic: []byte(unretainedTopic), Payload: []byte(fate)})
 	}
 }
 
 // noteRefusal is called for each message that is refused to another Unio's Link.
 func (c *conn) noteRefusal(bt *batch, p *mqtt.Publish, code mqtt.ReasonCode) {
 	if p.QoS == 0 && p.Retain {
-		c.reportUnretained(bt)
+		c.reportUnretained(bt, refusedValue)
 	}
 	if p.QoS == 0 || link.IsFinalRefusal(code.In(mqtt.PUBACK), bt.reasonString) {
 		return

@@ -565,7 +565,7 @@ func (c linkConn) takeMailbox(roundTrip time.Duration) error {
 		}
 		id = before(id)
 	}
-	box.record.Connected(box.o.TwoWay != nil, roundTrip, time.Now())
+	box.record.Connected(box.o.TwoWay != nil, roundTrip, c.remoteWindow(), time.Now())
 	c.Lock()
 	c.joinTraces()
 	c.phase.Enter(session.Live)
@@ -584,6 +584,16 @@ func (c linkConn) takeMailbox(roundTrip time.Duration) error {
 	c.sendWaiting()
 	c.answered()
 	return nil
+}
+
+// remoteWindow returns how many messages the other broker sends without an acknowledgement, at
+// least. A broker with a smaller window than the usual one also has that as its Receive Maximum.
+func (c linkConn) remoteWindow() int {
+	const usual = 20
+	if c.version < mqtt.V5 {
+		return 1
+	}
+	return int(min(usual, c.receiveMaximum, c.peer.Connect.Properties.ReceiveMaximum))
 }
 
 // forgetStates makes a session begin anew with its messages, because the other broker has lost its

@@ -112,7 +112,7 @@ func (c linkConn) handlePublish(frame []byte, bt *batch) error {
 		return fmt.Errorf("%w: %w", err, mqtt.TopicNameInvalid)
 	}
 	if pe.isUnio && p.QoS == 0 && string(p.Topic) == unretainedTopic {
-		c.repeatUnconfirmed()
+		c.repeatUnconfirmed(string(p.Payload) == refusedValue)
 		return nil
 	}
 	var digest uint64

@@ -202,3 +202,17 @@ func TestACopyThatIsSentAgainDoesNotUndoAClearing(t *testing.T) {
 		r.leave()
 	})
 }
+
+func TestARefusedCopyIsNotRepeatedAfterANewerValue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, link := withRetained(t, 1)
+		r := acceptInBubble(t, link, mqtt.Connack{})
+		refused := r.receive(numbered(0), "old")
+		injectRetained(t, b, numbered(0), "new", 0)
+		r.receive(numbered(0), "new")
+		r.send(&mqtt.Ack{Kind: mqtt.PUBACK, PacketID: refused.PacketID, Reason: mqtt.QuotaExceeded})
+		inject(t, b, &store.Message{Topic: "z/next", Payload: []byte("1"), QoS: 1})
+		r.complete("z/next", "1")
+		r.leave()
+	})
+}

@@ -3,6 +3,7 @@ package broker
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -240,11 +241,9 @@ func (c linkConn) notePong() {
 }
 
 // repeatUnconfirmed is called if the other broker has not retained a message at QoS 0.
-func (c linkConn) repeatUnconfirmed() {
-	if pe := c.peer; pe.maxQoS > 0 {
-		pe.link.mailbox.record.RepeatUnconfirmed()
-		pe.recordChanged()
-	}
+func (c linkConn) repeatUnconfirmed(isRefused bool) {
+	c.peer.link.mailbox.record.RepeatUnconfirmed(isRefused && c.peer.maxQoS > 0)
+	c.peer.recordChanged()
 }
 
 // judgeIncoming keeps a message of the other broker from replacing a change of this one. It returns
@@ -255,19 +254,19 @@ func (c linkConn) judgeIncoming(p *mqtt.Publish) link.Verdict {
 	if box.o.TwoWay == nil {
 		return link.Accepted
 	}
-	hasWaited := func(u mqtt.UserProperty) bool { return string(u.Name) == firstreceived.Property }
-	if !pe.isUnio {
-		box.record.NoteArrival()
-	} else if p.Properties.Has(mqtt.PropUser) && slices.ContainsFunc(p.Properties.User, hasWaited) {
-		box.record.NoteWaited(time.Now())
+	arrival := link.Arrival{Topic: p.Topic, Payload: p.Payload, IsDup: p.Dup, IsOfUnio: pe.isUnio}
+	if date, found := findUserProperty(&p.Properties, firstreceived.Property); found && pe.isUnio {
+		at, _ := strconv.ParseInt(date, 10, 64) // Any publisher can set the property.
+		arrival.ReceivedAt = at - pe.remoteClock.Lead(c.b.dates().Now, time.Now())
 	}
+	box.record.NoteArrival(&arrival, time.Now())
 	if !p.Retain || box.record.IsEmpty() {
 		return link.Accepted
 	}
 	c.Lock()
 	c.noteAnswered()
 	c.Unlock()
-	verdict := box.record.Judge(p.Topic, p.Payload, time.Now())
+	verdict := box.record.Judge(&arrival, time.Now())
 	if verdict == link.Conflict {
 		p.Retain = false
 		pe.recordChanged()

@@ -98,7 +98,12 @@ func (c linkConn) repeat(bt *batch) {
 			pe.retryTimer.Reset(wait)
 			return
 		}
-		if f.WasRefused() && c.b.calendar.HasExpired(f.Message, bt.date) {
+		hasExpired := c.b.calendar.HasExpired(f.Message, bt.date)
+		isObsolete := link.IsCopy(f.Message) && !pe.link.mailbox.record.NeedsCopy(f.Message)
+		if f.WasRefused() && (hasExpired || isObsolete) {
+			if !isObsolete {
+				c.b.drop(c.sub, DropExpired, f.Message.Topic, f.Message.ClientID)
+			}
 			c.abandon(bt, f)
 			pe.flights.GiveUp(bt.now)
 			pe.noteUnanswered()
@@ -120,7 +125,7 @@ func (c linkConn) repeat(bt *batch) {
 	}
 }
 
-// abandon drops a refused message that has expired. The caller holds the lock of c.
+// abandon settles a refused message without a retry. The caller holds the lock of c.
 func (c linkConn) abandon(bt *batch, f *link.Flight) {
 	a := mqtt.Ack{Kind: mqtt.PUBACK, PacketID: f.PacketID, Reason: mqtt.UnspecifiedError}
 	if f.QoS == 2 {
@@ -132,7 +137,6 @@ func (c linkConn) abandon(bt *batch, f *link.Flight) {
 	if ref := c.sub.Ref(); ref != 0 {
 		bt.stage().Settle(ref, f.Ordinal)
 	}
-	c.b.drop(c.sub, DropExpired, f.Message.Topic, f.Message.ClientID)
 }
 
 // review is called after an accepted connection has ended. It counts what is lost with it, tells

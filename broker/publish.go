@@ -180,7 +180,7 @@ func (c *conn) routePublish(bt *batch, p *mqtt.Publish, digest uint64) error {
 		c.addAck(bt, p, digest, code)
 		isUnretained := bt.message.unstored || !bt.message.retain && bt.delay == delay.None
 		if p.Retain && isUnretained && c.isRemoteLink() {
-			c.reportUnretained(bt)
+			c.reportUnretained(bt, deliveredValue)
 		}
 	}
 	return nil

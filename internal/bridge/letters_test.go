@@ -122,7 +122,9 @@ func TestOtherDeadLettersDoNotDisplaceARetainedValue(t *testing.T) {
 	edge.configure(x)
 	edge.retain("s/door closed")
 	edge.awaitLetters(1, 0)
-	edge.readings(1, 0, part.MaxDeadLetters+5)
+	for n := range part.MaxDeadLetters + 5 {
+		edge.retain(fmt.Sprintf("s/busy %05d", n))
+	}
 	edge.awaitLetters(part.MaxDeadLetters, 6)
 	if page := edge.letters(0); page[0].Topic != "s/door" || string(page[1].Payload) != "00006" {
 		t.Errorf("the first letters are %+v", page[:2])

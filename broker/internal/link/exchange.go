@@ -1,6 +1,7 @@
 package link
 
 import (
+	"cmp"
 	"hash/crc32"
 	"time"
 )
@@ -29,6 +30,10 @@ type exchange struct {
 	quiet      int       // So many answers to PINGREQ have come since the last sign of a backlog.
 	arrived    int       // So many messages have come since the last of them.
 	lastQuiet  time.Time // Answers that come in quick succession count as one.
+	hasWaited  bool      // A message that has waited has come since the last of them.
+	// received counts the messages of the other broker, which sends at least window of them without
+	// an acknowledgement.
+	received, window int
 
 	pinged    time.Time     // This is when the PINGREQ has left whose answer comes next, or zero.
 	roundTrip time.Duration // This is the shortest time that an answer has taken.
@@ -40,13 +45,13 @@ type exchange struct {
 func Digest(payload []byte) uint64 { return 1<<32 | uint64(crc32.ChecksumIEEE(payload)) }
 
 // Connected begins a connection. hasTwoWay says that some topics go both ways. roundTrip is how
-// long CONNACK has taken.
-func (r *Record) Connected(hasTwoWay bool, roundTrip time.Duration, now time.Time) {
+// long CONNACK has taken. window is how many messages the other broker sends at once, at least.
+func (r *Record) Connected(hasTwoWay bool, roundTrip time.Duration, window int, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.exchange = exchange{
 		connection: r.connection + 1, began: now, lastQuiet: now, isInDoubt: hasTwoWay,
-		roundTrip: roundTrip,
+		roundTrip: roundTrip, window: window,
 	}
 	r.lastCopy = 0
 }
@@ -55,25 +60,30 @@ func (r *Record) Connected(hasTwoWay bool, roundTrip time.Duration, now time.Tim
 func (r *Record) Disconnected() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, s := range [...]stage{direct, unread, unsynced} {
+	for _, s := range [...]stage{direct, unread, unsynced, unretained} {
 		for c := r.oldest(s); c != nil; c = r.oldest(s) {
 			r.makeLacking(c)
 		}
 	}
 }
 
-// RepeatUnconfirmed has the changes that have left at QoS 0, and that the other broker may have
-// refused, sent again at QoS 1. Its answers then tell which of them it has.
-func (r *Record) RepeatUnconfirmed() {
+// RepeatUnconfirmed has the changes sent again that have left at QoS 0, and that the other broker
+// may not have retained. If that has refused one, they leave at once and at QoS 1, so that its
+// answers tell which. Otherwise its clients have them, and they wait for the next connection.
+func (r *Record) RepeatUnconfirmed(isRefused bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, s := range [...]stage{unread, queued} {
 		for e := r.byStage[s].Front(); e != nil && e.Value.(*Change).hasLeft; {
 			c := e.Value.(*Change)
 			e = e.Next()
-			if c.QoS == 0 {
+			switch {
+			case c.QoS > 0:
+			case isRefused:
 				c.QoS = 1
 				r.makeLacking(c)
+			default:
+				r.move(c, unretained)
 			}
 		}
 	}
@@ -126,10 +136,22 @@ func (r *Record) Ponged(newest uint64, isQuiet bool, now time.Time) {
 		if !isQuiet || time.Duration(r.arrived)*(r.roundTrip+ackTime) >= passed {
 			r.quiet = 0
 		}
-		r.lastQuiet, r.arrived = now, 0
+		if r.isInDoubt && r.quiet > 0 && !r.hasWaited {
+			r.settleDelivered()
+		}
+		r.lastQuiet, r.arrived, r.hasWaited = now, 0, false
 	}
 	if r.isInDoubt && (r.quiet >= quietPongs || now.Sub(r.began) >= maxDoubt) {
 		r.endDoubt()
+	}
+}
+
+// settleDelivered is called when the other broker seems to have no backlog. That is too little to
+// end the doubt, but enough to keep it from passing on to the next connection.
+func (r *Record) settleDelivered() {
+	for e := r.byStage[delivered].Front(); e != nil; e = e.Next() {
+		c := e.Value.(*Change)
+		c.settledOn = cmp.Or(c.settledOn, r.connection)
 	}
 }
 
@@ -157,40 +179,53 @@ const (
 	Conflict
 )
 
-// NoteWaited notes a message that the other broker says has waited, so it has a backlog.
-func (r *Record) NoteWaited(now time.Time) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.quiet, r.began = 0, now
+// An Arrival is a message of the other broker.
+type Arrival struct {
+	Topic, Payload []byte // The topic is the one that it has here.
+	// IsDup says that an earlier connection may have carried it.
+	IsDup bool
+	// IsOfUnio says that the other broker tells which messages have waited. ReceivedAt is then the
+	// date of such a one, by the clock here, and otherwise 0.
+	IsOfUnio   bool
+	ReceivedAt int64
 }
 
-// NoteArrival notes a message of a broker that does not say that, so their rate must tell.
-func (r *Record) NoteArrival() {
+// NoteArrival is called for each message of the other broker, to find out whether that has a
+// backlog. Unless it is a Unio, their rate must tell.
+func (r *Record) NoteArrival(a *Arrival, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.arrived++
+	r.received++
+	if !a.IsOfUnio {
+		r.arrived++
+	} else if a.ReceivedAt != 0 {
+		r.quiet, r.began, r.hasWaited = 0, now, true
+	}
 }
 
-// Judge is called for each retained message of the other broker, with the topic that it has here.
-func (r *Record) Judge(topic, payload []byte, now time.Time) Verdict {
+// Judge is called for each retained message of the other broker.
+func (r *Record) Judge(a *Arrival, now time.Time) Verdict {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	c := r.changes[string(topic)]
-	if c == nil || !c.IsTwoWay || c.isSuperseded || c.has(payload) {
+	c := r.changes[string(a.Topic)]
+	if c == nil || !c.IsTwoWay || c.isSuperseded || c.has(a.Payload) {
 		return Accepted
 	}
-	digest := Digest(payload)
-	if r.isInDoubt && (digest == c.Replaced || digest == c.sentBefore) {
+	digest := Digest(a.Payload)
+	isSettled := c.settledOn != 0 && c.settledOn < r.connection && !a.IsDup
+	if r.isInDoubt && !isSettled && (digest == c.Replaced || digest == c.sentBefore) {
 		return Replaced
 	}
-	if !r.hasCrossed(c, now) && (!r.isInDoubt || c.connection == r.connection) {
+	isOlder := a.ReceivedAt != 0 && a.ReceivedAt < c.Message.Accepted
+	mayBeOlder := r.isInDoubt && !isSettled && (c.connection != r.connection || isOlder)
+	if !r.hasCrossed(c, now) && !mayBeOlder {
 		c.isSuperseded = true
 		r.move(c, delivered)
 		return Accepted
 	}
 	// The other broker may have got the change first, and then needs it again.
 	c.Replaced, c.mustRepeat = digest, c.hasLeft && c.stage != lacking
-	if c.stage == lacking || c.stage == delivered {
+	if c.stage == lacking || c.stage >= delivered {
 		r.makeLacking(c)
 	}
 	return Conflict

@@ -28,6 +28,9 @@ const (
 	unsynced
 	// delivered says that it is only kept to judge other messages of its topic.
 	delivered
+	// unretained says that the other broker may have passed it on without retaining it. It waits for
+	// the next connection.
+	unretained
 	stages
 )
 
@@ -51,6 +54,9 @@ type Change struct {
 	since   time.Time // This is when it has become unread or unsynced.
 	// connection is the number of the latest connection at the time of the change.
 	connection int
+	// settledOn is the number of a connection on which the change has arrived, and so have all older
+	// messages of the other broker, or 0.
+	settledOn int
 	// sentBefore is the Digest of an older change that has left meanwhile.
 	sentBefore uint64
 
@@ -147,7 +153,7 @@ func (r *Record) find(m *store.Message) *Change {
 
 // makeLacking has a change sent again.
 func (r *Record) makeLacking(c *Change) {
-	c.isInQueue, c.mustRepeat = false, false
+	c.isInQueue, c.mustRepeat, c.settledOn = false, false, 0
 	r.move(c, lacking)
 }
 
@@ -388,6 +394,10 @@ func (r *Record) deliver(c *Change, ordinal uint64) {
 	case r.isSpent(c):
 		r.remove(c)
 	default:
+		// The answer has come behind the other broker's first window, which was not full.
+		if r.received < r.window {
+			c.settledOn = r.connection
+		}
 		r.move(c, delivered)
 	}
 }

@@ -56,6 +56,9 @@ type entry struct {
 	size int64
 	// value is a hash of a retained message, and 0 for any other.
 	value uint64
+	// topic is a hash of the topic if this is the newest letter that would set its retained message,
+	// and otherwise 0.
+	topic uint64
 }
 
 // Open reads the letters of a Link whose mailbox is stored and has an id. The store must have
@@ -66,26 +69,33 @@ func Open(s store.Store, l *broker.Link, mailbox string, dropped func()) (*Lette
 	}
 	err := scan(s, mailbox, 0, func(id uint64, data []byte) bool {
 		letter, _ := decode(id, data) // A request that needs the letter reports the error.
-		ls.add(entry{id, int64(len(data)), ls.valueOf(&letter.Delivery)})
+		ls.add(ls.entryOf(id, data, &letter.Delivery))
 		ls.newest, ls.committed, ls.cause = id, id, letter.Cause
 		return true
 	})
 	return ls, err
 }
 
+// add appends an entry. mu is held.
 func (ls *Letters) add(e entry) {
+	for i := len(ls.index) - 1; i >= 0 && e.topic != 0; i-- {
+		if older := &ls.index[i]; older.topic == e.topic && older.id < e.id {
+			older.topic = 0
+			break
+		}
+	}
 	ls.index = append(ls.index, e)
 	ls.bytes += e.size
 }
 
-func (ls *Letters) valueOf(d *store.Delivery) uint64 {
-	if !d.Retain {
-		return 0
+func (ls *Letters) entryOf(id uint64, data []byte, d *store.Delivery) entry {
+	e := entry{id: id, size: int64(len(data))}
+	if m := d.Message; d.Retain {
+		e.topic = maphash.String(ls.seed, m.Topic)
+		e.value = maphash.Comparable(ls.seed,
+			[...]uint64{e.topic, maphash.Bytes(ls.seed, m.Payload), uint64(m.Accepted)})
 	}
-	m := d.Message
-	return maphash.Comparable(ls.seed, [...]uint64{
-		maphash.String(ls.seed, m.Topic), maphash.Bytes(ls.seed, m.Payload), uint64(m.Accepted),
-	})
+	return e
 }
 
 // Keep is for broker.Peer. It makes a letter of a refused message, and never waits.
@@ -94,15 +104,15 @@ func (ls *Letters) Keep(r broker.Refusal, tx *store.Tx) (done func(error)) {
 	if r.Detail != "" {
 		letter.Cause += " (" + clip.End(r.Detail, maxCause) + ")"
 	}
-	data, value := letter.encode(), ls.valueOf(&r.Delivery)
+	data := letter.encode()
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
+	e := ls.entryOf(ls.newest+1, data, &r.Delivery)
 	// Otherwise each connect would displace other letters with the same retained messages.
-	if r.IsRepeat && value != 0 &&
-		slices.ContainsFunc(ls.index, func(e entry) bool { return e.value == value }) {
+	if r.IsRepeat && e.value != 0 &&
+		slices.ContainsFunc(ls.index, func(other entry) bool { return other.value == e.value }) {
 		return nil
 	}
-	e := entry{ls.newest + 1, int64(len(data)), value}
 	// A store that cannot write holds its transactions in memory, which must not take the queue.
 	isStalled := ls.uncommitted.Messages >= maxLetters || ls.uncommitted.Bytes >= maxBytes
 	if isStalled || tx.Put(table, keyOf(ls.mailbox, e.id), data) != nil {
@@ -118,12 +128,12 @@ func (ls *Letters) Keep(r broker.Refusal, tx *store.Tx) (done func(error)) {
 }
 
 // displace stages the deletion of the oldest letters beyond the bounds. The newest one always
-// stays. Retained messages go last, because the remote broker would lack their values for good, as
-// long as they are no more than half of the letters. mu is held.
+// stays. The last retained message of each topic goes last, because the remote broker would lack
+// that value for good. mu is held.
 func (ls *Letters) displace(tx *store.Tx) {
 	for len(ls.index) > maxLetters || len(ls.index) > 1 && ls.bytes > maxBytes {
-		older := ls.index[:len(ls.index)/2]
-		i := max(slices.IndexFunc(older, func(e entry) bool { return e.value == 0 }), 0)
+		older := ls.index[:len(ls.index)-1]
+		i := max(slices.IndexFunc(older, func(e entry) bool { return e.topic == 0 }), 0)
 		tx.Delete(table, keyOf(ls.mailbox, ls.index[i].id))
 		ls.bytes -= ls.index[i].size
 		copy(ls.index[1:], ls.index[:i])
