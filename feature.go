@@ -31,6 +31,8 @@ type feature struct {
 	watchesProblems func() bool
 	// resumeOutages is called once, when the features and the history of problems have started.
 	resumeOutages func(*incident.Log)
+	// beforeStop is called at a shutdown, before any part is closed.
+	beforeStop func(context.Context)
 	// stopped is called when all parts of the server were closed without an error.
 	stopped func()
 	// pending describes the changes of a reload that are not in force yet.
@@ -108,6 +110,14 @@ func (l featureList) resumeOutages(history *incident.Log) {
 	for _, f := range l {
 		if f.resumeOutages != nil {
 			f.resumeOutages(history)
+		}
+	}
+}
+
+func (l featureList) beforeStop(ctx context.Context) {
+	for _, f := range l {
+		if f.beforeStop != nil {
+			f.beforeStop(ctx)
 		}
 	}
 }

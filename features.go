@@ -204,6 +204,7 @@ func flowsFeature(v *services) feature {
 		Part:          f,
 		routes:        f.Routes,
 		problems:      f.Problems,
+		beforeStop:    f.BeforeStop,
 		resumeOutages: f.ResumeOutages,
 		metrics:       f.Metrics,
 		documents:     f.Documents,

@@ -544,6 +544,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	close(s.stopping)
 	s.changing <- struct{}{} // a reload that has begun ends first
 	defer func() { <-s.changing }()
+	s.features.beforeStop(ctx)
 	s.timeline.BeginShutdown()
 	s.cluster.BeginShutdown()
 	s.brokerPart.StopWaiting()

@@ -33,7 +33,7 @@ type Events struct {
 	// call.
 	Denied func(a Access)
 	// Limited is called for each subscription that was refused with QuotaExceeded because of a
-	// limit, or that a FeedSource has refused.
+	// limit, or that a FeedSource has refused or ended.
 	Limited func(c *Client, filter string, cause error)
 	// Throttled is called if an Allowance delays or refuses messages: at most every 10 seconds for
 	// each client, and for each of ActionPublish and ActionReceive.

@@ -211,6 +211,9 @@ func (f *runningFeed) abandon(cause error) {
 	}
 	_, _ = f.set.commit(func(bt *batch) { c.unsubscribe(bt, filter) }) // It handles a failure.
 	f.set.endTurn()
+	if event := c.b.options.Load().Events.Limited; event != nil {
+		event(c.client, filter, cause)
+	}
 	c.Close(WithReason(cause, textWithoutCode(cause)))
 }
 

@@ -46,5 +46,6 @@ func (b *Broker) NeverMatched(filter string) bool {
 	if _, _, shared := topic.SplitShare(filter); shared && b.mode.inCluster() {
 		return false // the publisher's node does the matching
 	}
-	return !b.router.HasMatched(filter)
+	// The reader of a feed fetches its messages, so none is routed to it.
+	return !b.router.HasMatched(filter) && !b.options.Load().reservedByFeed(SplitTenant(filter))
 }

@@ -1,6 +1,8 @@
 package flow_test
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -26,6 +28,16 @@ func (s *site) publishAsMany(topic func(n int) string, qos byte, from, to int) (
 		}
 	}
 	return all
+}
+
+// awaitStored waits until the queue of toWeb's action has n messages in the store.
+func (s *site) awaitStored(n int) {
+	s.t.Helper()
+	testenv.Until(s.t, fmt.Sprint(n, " messages are stored"), func() bool {
+		session, _ := s.broker.Session("$flow/f/web", "")
+		stored, err := session.CountStored()
+		return stored == n && err == nil
+	})
 }
 
 func oneTopic(int) string { return "a/1" }
@@ -100,20 +112,12 @@ func TestMessagesAtQoS0AreStoredWhileTheTargetFails(t *testing.T) {
 	to, isUp := serveOnceUp(t)
 	s := begin(t, t.TempDir(), toWeb(to, allOfA, "body = '${payload}'"))
 	defer s.end()
-	awaitStored := func(n int) {
-		t.Helper()
-		testenv.Until(t, fmt.Sprint(n, " messages are stored"), func() bool {
-			session, _ := s.broker.Session("$flow/f/web", "")
-			stored, err := session.CountStored()
-			return stored == n && err == nil
-		})
-	}
 	want := s.publishAsMany(oneTopic, 0, 0, 100)
 	s.until(func(a flow.ActionStatus, _ int) bool { return a.State == flow.Failing })
 	began := s.flows.List()[0].Actions[0].Since
-	awaitStored(100)
+	s.awaitStored(100)
 	want = append(want, s.publishAsMany(oneTopic, 0, 100, 200)...)
-	awaitStored(200)
+	s.awaitStored(200)
 	if a := s.flows.List()[0].Actions[0]; a.State != flow.Failing || !a.Since.Equal(began) {
 		t.Errorf("the outage has begun at %v, and the action is %+v", began, a)
 	}
@@ -128,22 +132,55 @@ func TestMessagesAtQoS0AreStoredWhileTheTargetFails(t *testing.T) {
 
 func TestAnEditIsTriedOnTheQueuedMessages(t *testing.T) {
 	t.Parallel()
-	s := begin(t, t.TempDir(), toWeb(serve(t, away), allOfA))
+	s := begin(t, t.TempDir(), "")
 	defer s.end()
+	copies := []flow.Keys{{"topic": "b"}}
+	err := errors.Join(s.flows.SetFlow("f", flow.Definition{SQL: allOfA, Actions: copies}),
+		s.flows.SetPaused("f", true))
+	if err != nil {
+		t.Fatal(err)
+	}
 	s.publishAsMany(func(n int) string { return fmt.Sprint("a/", n%4) }, 1, 0, 40)
 	s.until(func(a flow.ActionStatus, _ int) bool { return a.Queue == 40 })
-	for edit, want := range map[flow.Edit]int64{
-		{SQL: `SELECT payload AS v FROM "a/#"`}:                0,
-		{SQL: `SELECT payload FROM "a/1"`}:                     30,
-		{SQL: allOfA + " WHERE payload >= 15"}:                 15,
-		{SQL: allOfA, Mode: flowfile.ModeKeys{Changes: true}}:  0,
-		{SQL: allOfA, Mode: flowfile.ModeKeys{Silence: "15m"}}: 40,
+	for _, c := range []struct {
+		sql    string
+		action flow.Keys
+		mode   flowfile.ModeKeys
+		want   flow.Preview
+	}{
+		{sql: `SELECT payload AS v FROM "a/#"`},
+		{sql: `SELECT payload FROM "a/1"`, want: flow.Preview{Unusable: 30}},
+		{sql: allOfA + " WHERE payload >= 15", want: flow.Preview{Unusable: 15}},
+		{mode: flowfile.ModeKeys{Changes: true}},
+		{mode: flowfile.ModeKeys{Silence: "15m"}, want: flow.Preview{Unusable: 40}},
+		{action: flow.Keys{"topic": "b/${room}"}, want: flow.Preview{Unusable: 40}},
+		{action: flow.Keys{"topic": "b", "name": "other"}, want: flow.Preview{Removes: 40}},
 	} {
-		edit.Flow = "f"
-		if got, err := s.flows.CountUnusable(t.Context(), edit); got != want || err != nil {
-			t.Errorf("%+v cannot use %d (%v), want %d", edit, got, err, want)
+		next := flow.Definition{SQL: cmp.Or(c.sql, allOfA), Actions: copies, ModeKeys: c.mode}
+		if c.action != nil {
+			next.Actions = []flow.Keys{c.action}
+		}
+		got, err := s.flows.PreviewEdit(t.Context(), flow.Edit{Flow: "f", Definition: next})
+		if got != c.want || err != nil {
+			t.Errorf("%+v has the preview %+v (%v)", c, got, err)
 		}
 	}
+}
+
+func TestAPausedFlowStoresItsMessagesAtQoS0(t *testing.T) {
+	t.Parallel()
+	to := serve(t, ok)
+	s := begin(t, t.TempDir(), toWeb(to, allOfA, "body = '${payload}'"))
+	defer s.end()
+	if err := s.flows.SetPaused("f", true); err != nil {
+		t.Fatal(err)
+	}
+	want := s.publishAsMany(oneTopic, 0, 0, 100)
+	s.awaitStored(100)
+	if err := s.flows.SetPaused("f", false); err != nil {
+		t.Fatal(err)
+	}
+	expect(t, to.got, want...)
 }
 
 func TestManyResultsForAPhoneBecomeOneMessage(t *testing.T) {

@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"strings"
@@ -19,10 +20,10 @@ func (s *mailboxes) retire(id string, isWholeFlow bool) {
 	}
 }
 
-// EffectsOf returns the queues that a reload with a configuration would retire. It asks
-// countUnusable about each flow whose statement or mode would change.
+// EffectsOf returns the queues that a reload with a configuration would retire, and how many
+// messages of this node the changed flows could not use.
 func (s *Flows) EffectsOf(
-	cfg *config.Config, countUnusable func(Edit) int64,
+	ctx context.Context, cfg *config.Config,
 ) (all []retired.Effect, _ error) {
 	next, err := load(cfg.FlowFile, s.o.Network)
 	if err != nil {
@@ -35,23 +36,19 @@ func (s *Flows) EffectsOf(
 		if f.definition != nil || f.problem != nil {
 			continue
 		}
-		effect := retired.Effect{
-			Owner: retired.Owner{Kind: retired.Flow, Name: name}, Retires: lostMailboxes(f, edited),
+		var p Preview
+		if edited != nil && next.sum != f.source.sum {
+			p, err = f.preview(ctx, s.executor.newWithoutActions(name, next, nil))
+			if err != nil {
+				return nil, err
+			}
 		}
-		if edited != nil && editOf(name, edited) != editOf(name, f.Flow) {
-			effect.Unusable = countUnusable(editOf(name, edited))
-		}
-		all = append(all, effect)
+		all = append(all, retired.Effect{
+			Owner:   retired.Owner{Kind: retired.Flow, Name: name},
+			Retires: lostMailboxes(f, edited), Unusable: p.Unusable,
+		})
 	}
 	return all, nil
-}
-
-func editOf(name string, f *flowfile.Flow) Edit {
-	e := Edit{Flow: name, SQL: f.SQL, Profile: f.Statement.Profile().String()}
-	if f.Mode != nil {
-		e.Mode = f.Mode.Keys
-	}
-	return e
 }
 
 // lostMailboxes returns the ids of those mailboxes of a flow that another definition, which may be

@@ -33,10 +33,16 @@ type runner struct {
 	status  status
 	streak  streak
 	stop    func()
-	failed  chan struct{} // It gets a value when an attempt has failed.
-	edited  int64         // see lastEdit
-	births  *births       // nil: the action does not decode Sparkplug
-	standby *standby      // nil without births, or without a cluster
+	edited  int64    // see lastEdit
+	births  *births  // nil: the action does not decode Sparkplug
+	standby *standby // nil without births, or without a cluster
+
+	// heldUp gets a value when an attempt has failed, or a worker rests.
+	heldUp chan struct{}
+	// stopping ends with beginStop, before the node hands the queue over.
+	stopping         context.Context
+	beginStop        context.CancelFunc
+	hasSpilledAtStop atomic.Bool
 
 	crashKeys []string // of the action, and of the connectors that it uses
 }
@@ -133,7 +139,7 @@ func (r *runner) run(ctx context.Context, left *remains, name string) (cause err
 	}
 	hasJobs := len(left.jobs) > 0
 	workers.Go(func() {
-		if err := r.spillWhileFailing(ctx, c, hasJobs); err != nil {
+		if err := r.spillWhileHeldUp(ctx, c, hasJobs); err != nil {
 			fail(err)
 		}
 	})

@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -11,42 +12,93 @@ import (
 )
 
 // Without store_qos0, messages at QoS 0 pass an action in memory. They go to its stored queue only
-// while the target fails, and when the action stops.
+// while the action is held up, as by a target that fails, and when it stops.
 
-// spillEvery is how long such a message stays in memory while the target fails.
-const spillEvery = time.Second
+// spillEvery is how long such a message stays in memory while the action is held up, and
+// spillAtStop how long while a node of a cluster stops.
+const spillEvery, spillAtStop = time.Second, 20 * time.Millisecond
 
 // errSpill ends a run whose workers may have messages that are only in memory. The next run stores
 // them, ahead of the newer ones.
 var errSpill = errors.New("the action begins again, to store the messages that it has in memory")
 
-// maySpill reports whether the action stores messages while its target fails. In a queue with a
-// limit they would take the places of messages that were acknowledged.
-func (r *runner) maySpill() bool {
-	return !r.isStage() && r.a.MaxQueued == 0 && r.a.MaxBytes == 0 && !r.a.Refuse
+// mustSpill reports whether the action stores its messages now. In a queue with a limit they would
+// take the places of messages that were acknowledged, so there they wait for the stop.
+func (r *runner) mustSpill() bool {
+	isHeldUp := r.status.failing.Load() != 0 || r.status.resting.Load() > 0
+	hasLimit := r.a.MaxQueued > 0 || r.a.MaxBytes > 0 || r.a.Refuse
+	return isHeldUp && !hasLimit && !r.isStage() || r.stopping.Err() != nil
 }
 
-// spillWhileFailing works until ctx ends, or returns errSpill. hasJobs says that the run has begun
+// noteHeldUp has spillWhileHeldUp look at the action.
+func (r *runner) noteHeldUp() {
+	select {
+	case r.heldUp <- struct{}{}:
+	default:
+	}
+}
+
+// rest waits although the target does not fail.
+func (w *worker) rest(d time.Duration) {
+	w.r.status.resting.Add(1)
+	defer w.r.status.resting.Add(-1)
+	w.r.noteHeldUp()
+	clock.Sleep(w.ctx, d)
+}
+
+// spillWhileHeldUp works until ctx ends, or returns errSpill. hasJobs says that the run has begun
 // with jobs that are only in memory.
-func (r *runner) spillWhileFailing(ctx context.Context, c *broker.Consumer, hasJobs bool) error {
-	for {
-		if !c.IsSpilling() {
-			select {
-			case <-r.failed:
-			case <-ctx.Done():
-			}
-		}
-		if !clock.Sleep(ctx, spillEvery) {
-			return nil
-		}
-		isFailing := r.status.failing.Load() != 0 && r.maySpill()
+func (r *runner) spillWhileHeldUp(ctx context.Context, c *broker.Consumer, hasJobs bool) error {
+	for r.awaitSpill(ctx, c) {
 		switch {
-		case !isFailing && c.EndSpilling():
+		case !r.mustSpill() && c.EndSpilling():
 		case c.IsSpilling():
 			c.Spill(nil) // Without room they stay in memory.
+			r.hasSpilledAtStop.Store(r.stopping.Err() != nil)
 		case c.BeginSpilling() || hasJobs:
 			return errSpill
 		}
+	}
+	return nil
+}
+
+// awaitSpill waits until messages may have to be stored. It returns false when ctx has ended.
+func (r *runner) awaitSpill(ctx context.Context, c *broker.Consumer) bool {
+	var due <-chan time.Time
+	if c.IsSpilling() {
+		due = time.After(spillEvery)
+	}
+	for {
+		select {
+		case <-r.heldUp:
+			due = cmp.Or(due, time.After(spillEvery))
+		case <-due:
+			return true
+		case <-r.stopping.Done():
+			return clock.Sleep(ctx, spillAtStop)
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// BeforeStop stores the messages that wait in memory, if the node is one of a cluster. That hands
+// its queues over to other nodes before the flows are closed.
+func (s *Flows) BeforeStop(ctx context.Context) {
+	if !s.clustered {
+		return
+	}
+	var busy []*runner
+	for _, r := range s.current.Load().runners {
+		if waiting(&r.status.consumer)+int(r.status.unstored.Load()) > 0 {
+			r.beginStop()
+			busy = append(busy, r)
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, grace+spillEvery)
+	defer cancel()
+	for _, r := range busy {
+		clock.Poll(ctx, spillAtStop, r.hasSpilledAtStop.Load)
 	}
 }
 

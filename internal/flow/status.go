@@ -92,6 +92,7 @@ type status struct {
 	// for each worker: when the broker has accepted its oldest message; 0: it has none
 	oldest      []atomic.Int64
 	failing     atomic.Uint64 // a bit for each worker whose last attempt has failed
+	resting     atomic.Int32  // So many workers are in worker.rest.
 	unstored    atomic.Int64  // messages that have left the mailbox, and are only in memory
 	resume      atomic.Pointer[time.Time]
 	cutBackfill atomic.Pointer[CutBackfill]
@@ -207,10 +208,7 @@ func (r *runner) fail(what string, cause error) {
 func (w *worker) failing(what string, cause error) {
 	w.r.status.failing.Or(1 << w.number)
 	w.r.fail(what, cause)
-	select {
-	case w.r.failed <- struct{}{}:
-	default:
-	}
+	w.r.noteHeldUp()
 }
 
 // works notes that a worker fails no more. The action runs again when none does.

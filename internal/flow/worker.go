@@ -79,7 +79,7 @@ func (w *worker) run() {
 	defer w.releaseLargeSlot()
 	for w.take(); w.ctx.Err() == nil && w.awaitTenant(); w.take() {
 		if now := w.r.f.s.current.Load(); now.managed.Paused[w.r.f.name] || now.hasCrashed(w.r) {
-			clock.Sleep(w.ctx, openRetry)
+			w.rest(openRetry)
 			w.resumed = time.Now()
 			continue
 		}
@@ -128,8 +128,12 @@ func (w *worker) gather() {
 	if !gathers || len(w.todo) == 0 {
 		return
 	}
-	if w.failures == 0 {
-		clock.Sleep(w.ctx, g.GatherTime())
+	switch wait := g.GatherTime(); {
+	case w.failures > 0:
+	case wait > 2*spillEvery:
+		w.rest(wait)
+	default:
+		clock.Sleep(w.ctx, wait)
 	}
 	w.jobs.Put(nil)
 	w.todo = append(w.todo, w.arrived()...)

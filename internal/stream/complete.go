@@ -34,6 +34,18 @@ func (r *Reader) Cut(ctx context.Context) (Cut, error) {
 	return l.summary(), err
 }
 
+// GapsSince is Cut for only the gaps that end after a time.
+func (r *Reader) GapsSince(ctx context.Context, since int64) (Cut, error) {
+	all, err := r.losses(ctx)
+	var later losses
+	for _, gap := range all.gaps {
+		if gap.To > since {
+			later.gaps, later.gapsEnd = append(later.gaps, gap), max(later.gapsEnd, gap.To)
+		}
+	}
+	return later.summary(), err
+}
+
 // CutBefore returns only Cut.Before.
 func (r *Reader) CutBefore(ctx context.Context) (at int64, _ error) {
 	cut, err := r.Cut(ctx)

@@ -10,16 +10,14 @@ import (
 // Feature is the flows as a part of a server.
 type Feature struct {
 	*flow.Flows
-	tenants  flow.Tenants
-	rules    *topicRules
-	previews *previews
+	tenants flow.Tenants
+	rules   *topicRules
 }
 
 // New returns the flows of a server.
 func New(o flow.Options) Feature {
 	flows := flow.New(o)
-	rules := &topicRules{TopicRules: flow.NewTopicRules(flows)}
-	return Feature{flows, o.Tenants, rules, new(previews)}
+	return Feature{flows, o.Tenants, &topicRules{TopicRules: flow.NewTopicRules(flows)}}
 }
 
 // Documents returns the document with the flows and connectors of the API.

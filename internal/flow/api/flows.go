@@ -94,7 +94,7 @@ func (f Feature) Routes(a *admin.API, m *fanout.Nodes) {
 		"list-validations", flowsTag, "List each node's validations, with the last failure"),
 		pernode.ListOfAll(s.Nodes, "validations", s.Flows.Validations,
 			func(v *flow.Validation, node string) { v.Node = node }))
-	f.previews.mount(a, s)
+	s.mountPreview(a)
 	s.mountLetters(a)
 	s.mountKeys(a)
 	s.mountSchemas(a)

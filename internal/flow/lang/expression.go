@@ -204,7 +204,11 @@ func (c *compiler) valueChoice(x *syntax.Case) expression {
 			return v
 		}
 		for i, same := range when {
-			if e.Equal(v, same(e)) {
+			a, b := v, same(e)
+			if a.IsNumber() || b.IsNumber() { // Two texts stay texts, as beside =.
+				a, b = e.asNumbers(a, b)
+			}
+			if e.Equal(a, b) {
 				return then[i](e)
 			}
 		}

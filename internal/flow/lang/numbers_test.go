@@ -40,6 +40,9 @@ func TestTheDefaultComputesWithNumbersInTextsAndEMQXDoesNot(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ expression, payload, want, inEMQX string }{
 		{"payload + 273.15", "21.5", "294.65", "21.5273.15"},
+		{"payload.a + payload.b", `{"a":"21","b":"23"}`, "44", "2123"},
+		{"payload.a > payload.b", `{"a":"9","b":"20"}`, "false", "true"},
+		{"CASE payload WHEN 7 THEN 'seven' ELSE 'other' END", "7", "seven", "other"},
 		{"273.15 + payload", "21.5\n", "294.65", "273.1521.5\n"},
 		{"payload.t + 1", `{"t":"20"}`, "21", "201"},
 		{"payload * 2", "21.5", "43.0", "fails"},
@@ -47,7 +50,7 @@ func TestTheDefaultComputesWithNumbersInTextsAndEMQXDoesNot(t *testing.T) {
 		{"round(payload)", "21.4", "21", "fails"},
 		{"payload > 20", "21.5\r\n", "true", "fails"},
 		{"payload + 1", "room", "room1", "room1"},
-		{"payload + '1'", "2", "21", "21"},
+		{"payload + '1'", "2", "3", "21"},
 		{"payload || 1", "2", "21", "21"},
 		{"payload * 2", "room", "fails", "fails"},
 		{"payload.v", `{"v":2.6e-11}`, "2.6e-11", "0.0"},

@@ -106,7 +106,7 @@ func ordered(op string) operation {
 		if a.Kind() == value.Undefined || b.Kind() == value.Undefined {
 			return value.OfBool(false), ""
 		}
-		a, b, wrong := e.alike(a, b)
+		a, b, wrong := e.alike(e.asNumbers(a, b))
 		switch {
 		case wrong != "":
 			return value.Value{}, wrong
@@ -183,14 +183,23 @@ func join(e *env, a, b value.Value) (value.Value, string) {
 	}
 }
 
-// add adds numbers. If one value is a text, it makes one text of both. In the default profile, a
-// text that spells a number is that number beside another one, as in a comparison.
-func add(e *env, a, b value.Value) (value.Value, string) {
-	if e.Profile == syntax.Unio && a.IsNumber() != b.IsNumber() {
-		if x, y, wrong := e.alike(a, b); wrong == "" && x.IsNumber() && y.IsNumber() {
-			a, b = x, y
+// asNumbers returns the numbers that two operands are or spell, if both do and the profile is the
+// default. Otherwise it returns the operands.
+func (e *env) asNumbers(a, b value.Value) (x, y value.Value) {
+	if e.Profile != syntax.Unio || a.Kind() != value.Text && b.Kind() != value.Text {
+		return a, b
+	}
+	if x, isNumber := e.NumberOf(a); isNumber {
+		if y, isNumber := e.NumberOf(b); isNumber {
+			return x, y
 		}
 	}
+	return a, b
+}
+
+// add adds numbers. If one value is a text that does not count as one, it makes one text of both.
+func add(e *env, a, b value.Value) (value.Value, string) {
+	a, b = e.asNumbers(a, b)
 	switch {
 	case a.Kind() == value.Int && b.Kind() == value.Int:
 		x, y := a.Int(), b.Int()

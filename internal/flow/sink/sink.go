@@ -81,7 +81,7 @@ type Serial interface{ Serial() bool }
 
 // A Gatherer is an Action that makes one message of all records that come within some time.
 type Gatherer interface {
-	// GatherTime is called once before each message, and returns how long that waits for records.
+	// GatherTime returns how long the next message waits for further records.
 	GatherTime() time.Duration
 }
 

@@ -37,8 +37,8 @@ func (t *recording) routed(r broker.Routed) {
 	}
 }
 
-// describeRoute says who has got a message. The queues of bridges, flows and streams are named, but
-// are no subscribers. The trace of a tenant has only the sessions of that tenant.
+// describeRoute says who has got a message. Bridges and flows are named, but are no subscribers.
+// Streams and queues count as such, because clients may read them. The trace of a tenant has only the sessions of that tenant.
 func (t *recording) describeRoute(r broker.Routed) (text string, hasSubscribers bool) {
 	var names []string
 	count := 0
@@ -46,7 +46,7 @@ func (t *recording) describeRoute(r broker.Routed) (text string, hasSubscribers 
 		if t.request.Tenant != "" && s.Tenant() != t.request.Tenant {
 			continue
 		}
-		hasSubscribers = hasSubscribers || !s.Internal()
+		hasSubscribers = hasSubscribers || !s.Internal() || strings.HasPrefix(s.ID(), broker.LogIDs)
 		count++
 		if count <= maxReceivers {
 			names = append(names, receiverName(s))
@@ -86,6 +86,12 @@ func (t *recording) describeRoute(r broker.Routed) (text string, hasSubscribers 
 
 func receiverName(s broker.Session) string {
 	name := clip.End(s.ID(), clip.Name)
+	// The id of such a log goes on with stream or queue, and the name, which may have a tenant.
+	if rest, isLog := strings.CutPrefix(s.ID(), broker.LogIDs); isLog {
+		if levels := strings.Split(rest, "/"); len(levels) > 2 {
+			return "the " + levels[0] + " " + levels[1][strings.IndexByte(levels[1], '+')+1:]
+		}
+	}
 	if !s.Internal() && s.Client() == nil {
 		return name + " (offline)"
 	}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -157,6 +158,7 @@ type query struct {
 	statement stream.Statement // It is nil without SQL.
 	seen      map[string]bool  // With Selection.Distinct it has the topics of the page.
 	wanted    int              // It is like continuation.Wanted.
+	oldest    int64            // This is the date of the oldest message that fill has read, or 0.
 }
 
 func (s *routes) newQuery(ctx context.Context, in *Paging) (*query, error) {
@@ -199,9 +201,14 @@ func (s *routes) messages(ctx context.Context, in *messagesQuery) (*page, error)
 	}
 	q.wanted = in.Last
 	out, err := q.run(ctx)
-	wantsOnlyLast := sel.From == 0 && sel.To == 0 && (in.Last > 0 || in.PerTopic > 0)
-	if err != nil || in.Cursor != "" || wantsOnlyLast {
+	if err != nil || in.Cursor != "" {
 		return out, err
+	}
+	// The last messages need none that a limit has removed, but a gap among them may hide some.
+	if sel.From == 0 && sel.To == 0 && (in.Last > 0 || in.PerTopic > 0) {
+		cut, err := q.reader.GapsSince(ctx, q.oldest)
+		out.setCut(cut)
+		return out, Problem(err)
 	}
 	return out, q.noteCut(ctx, out, 0)
 }
@@ -340,6 +347,8 @@ func (q *query) fill(
 		}
 		*missed += found.Missed
 		for i := range found.Entries {
+			date := found.Entries[i].Time
+			q.oldest = min(cmp.Or(q.oldest, date), date)
 			for _, l := range q.linesOf(ctx, &found.Entries[i]) {
 				text.add(&l)
 			}

@@ -945,7 +945,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Count the queued messages that another definition could not use */
+        /** Count the queued messages that another definition would lose */
         post: operations["preview-flow"];
         delete?: never;
         options?: never;
@@ -3873,7 +3873,12 @@ export interface components {
         FlowPreview: {
             /**
              * Format: int64
-             * @description these queued messages would become dead letters, or go to the error action; for a long queue it is an estimate
+             * @description these would be deleted, because their action is removed or gets another name
+             */
+            removes: number;
+            /**
+             * Format: int64
+             * @description these would become dead letters, or go to the error action; for a long queue it is an estimate
              */
             unusable: number;
         };

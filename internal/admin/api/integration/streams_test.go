@@ -6,11 +6,13 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/admin/api"
 	streams "github.com/uniomq/unio/internal/stream/api"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
@@ -106,6 +108,46 @@ func TestAHistoryIsReadInPagesAfterARestart(t *testing.T) {
 	got := d.export()["streams.toml"]
 	if !strings.Contains(got, "[stream.h]\nfilters = [\"p/#\"]") {
 		t.Errorf("the export has %s", got)
+	}
+}
+
+func TestTheLastMessagesWarnOfAGapAmongThem(t *testing.T) {
+	t.Parallel()
+	dir, copied := t.TempDir(), t.TempDir()
+	const file = "[stream.s]\nfilters = ['p']\n"
+	d := withStreams(t, dir, file)
+	d.connect("ann").Publish("p", "before", 1)
+	d.shutDown()
+	if err := os.CopyFS(copied, os.DirFS(dir)); err != nil {
+		t.Fatal(err)
+	}
+	d = withStreams(t, copied, file)
+	ann := d.connect("ann")
+	testenv.Until(t, "the last message is after the gap", func() bool {
+		ann.Publish("p", "after", 1)
+		return d.cutBefore("/streams/s/messages?last=1") == ""
+	})
+	if d.cutBefore("/streams/s/messages?last=100") == "" {
+		t.Error("the messages on both sides of the gap are called complete")
+	}
+}
+
+func (d *desk) cutBefore(path string) string {
+	d.t.Helper()
+	c, r := d.begin("", "GET", "/api/v1"+path)
+	answer := d.response(r)
+	_, _ = answer.Body.Close(), c.Close()
+	return answer.Header.Get("Unio-Cut-Before")
+}
+
+func TestTheFilterOfAQueueIsNotCalledUnmatched(t *testing.T) {
+	t.Parallel()
+	d := withStreams(t, t.TempDir(), "[queue.work]\nfilter = 'jobs'\n")
+	d.connect("worker").Subscribe("$queue/work", 1)
+	var got api.ClientDetail
+	d.do("GET", "/client", nil, &got, "id", "worker")
+	if len(got.Filters) != 1 || len(got.Unmatched) > 0 {
+		t.Errorf("of %v, these have never matched: %q", got.Filters, got.Unmatched)
 	}
 }
 

@@ -29,7 +29,7 @@ func newMessageRate() *rate.Limiter {
 
 // GatherTime implements sink.Gatherer.
 func (a *notifyAction) GatherTime() time.Duration {
-	return max(gatherTime, a.messageRate.Reserve().Delay())
+	return max(gatherTime, time.Duration((1-a.messageRate.Tokens())*float64(floodPause)))
 }
 
 // digestOf returns one notification for some. It has their whole texts if they are few and fit, and

@@ -167,5 +167,9 @@ func (a *notifyAction) notificationFor(m *lang.Message, o lang.Output) (notifica
 
 // Send implements sink.Action.
 func (a *notifyAction) Send(ctx context.Context, all []sink.Record) error {
-	return a.send(ctx, digestOf(all))
+	err := a.send(ctx, digestOf(all))
+	if err == nil {
+		a.messageRate.Reserve()
+	}
+	return err
 }
