@@ -213,7 +213,10 @@ func (r *Record) Judge(a *Arrival, now time.Time) Verdict {
 	}
 	digest := Digest(a.Payload)
 	isSettled := c.settledOn != 0 && c.settledOn < r.connection && !a.IsDup
-	if r.isInDoubt && !isSettled && (digest == c.Replaced || digest == c.sentBefore) {
+	// A replay is never empty, and a Unio says that it has waited unless its value is brand new.
+	mayBeReplay := len(a.Payload) > 0 && (!a.IsOfUnio || a.ReceivedAt != 0)
+	isKnown := digest == c.Replaced || digest == c.sentBefore
+	if r.isInDoubt && !isSettled && mayBeReplay && isKnown {
 		return Replaced
 	}
 	isOlder := a.ReceivedAt != 0 && a.ReceivedAt < c.Message.Accepted

@@ -56,7 +56,9 @@ var exceptions = []predicate{
 		if v.rule == outOfOrder {
 			// The first copy of the older message may have missed the receiver.
 			old, sub := v.publication, v.subscription
+			// A history may have trimmed it.
 			isFirstDue := m.arrivesAtFirstTry(old) && sub != nil && sub.covers(old) &&
+				sub.source != fromHistory &&
 				sub.qosOf(old) > 0 && old.message.Expiry == 0 &&
 				!m.mayDrop(sub, old)
 			return !isFirstDue && (old.repeatable || old.route != direct && v.other.repeatable)

@@ -48,6 +48,15 @@ var valueExceptions = []predicate{
 				m.had(p.earliest, m.calmAfter(p.site, p.earliest+lazySync), processEnds...)
 		})
 	}},
+	// ADR 175: a message that a cluster has not acknowledged may have reached only some shards.
+	{"value-not-acknowledged", rules(differentValues), func(m *model, v *violation) bool {
+		t := v.shared
+		return slices.ContainsFunc(slices.Concat(t.changes[:]...), func(p *publication) bool {
+			return m.setup.IsCluster(p.site) && p.qos > 0 && !p.message.Acknowledged() &&
+				slices.Contains(t.values[:], valueOf(p)) &&
+				!m.calm(p.site, p.earliest, p.earliest+moment)
+		})
+	}},
 	// ADR 175: a remote broker may lose a value at QoS 0 that it has not synced. A Unio syncs it
 	// in time for a bridge with MQTT 5.0, unless its disk is slow.
 	{"value-lost-at-remote", rules(differentValues), func(m *model, v *violation) bool {

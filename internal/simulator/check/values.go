@@ -141,6 +141,8 @@ func (m *model) checkSharedTopic(t *sharedTopic) {
 		v.rule = differentValues
 		m.report(v, "site 0 retains %s on %s in the end, and site 1 %s (%s at QoS %d)",
 			describe(local), t.places[local].topic, describe(remote), t.line.Direction, t.line.QoS)
+	case m.mustConflict(t) && m.had(m.lastOf(t.changes[local]).earliest, never, plan.ChangeBridge):
+		m.waive("the count of a conflict, which begins anew when the bridge is changed")
 	case m.mustConflict(t):
 		m.count("a conflict that the bridge must count")
 		v.rule = uncountedConflict

@@ -177,6 +177,14 @@ var valueBorders = []border{
 		s.fault(plan.PowerCut, 1, 85, 86).Sites = []int{remote}
 		l.end(l.set(local, 0, 80), nil)
 	}},
+	{"value-not-acknowledged", func(s stage, which side) {
+		l := newLink(s, "out")
+		s.Plan.Setup.Sites[local] = 3
+		s.fault(plan.Pause, 1, 79, 82)
+		value := l.set(local, 1, 80)
+		value.Answered = either(which, never, value.Answered)
+		l.end(value, nil)
+	}},
 	{"value-lost-in-crash", func(s stage, which side) {
 		l := newLink(s, "out")
 		s.fault(plan.PowerCut, 0, 80.1, 81)
