@@ -78,6 +78,8 @@ func TestAMissingValueIsNullInJSONAndAnErrorInAnAddress(t *testing.T) {
 	}{
 		{"rooms/${v}", escape.Topic, "", "rooms/undefined"},
 		{"rooms/${raw(v)}", escape.Topic, "", "rooms/undefined"},
+		{"${concat('room-', v)}", escape.Topic, "", "room-undefined"},
+		{"${'room-' || v}", escape.Topic, "", "room-undefined"},
 		{"/rooms/${v}", escape.URL, "", "/rooms/undefined"},
 		{"rooms.${v}", escape.Subject, "", "rooms.undefined"},
 		{`{"v": ${v}}`, nil, `{"v": null}`, `{"v": undefined}`},

@@ -173,6 +173,8 @@ func join(e *env, a, b value.Value) (value.Value, string) {
 	x, ok := e.TextOf(a)
 	y, also := e.TextOf(b)
 	switch {
+	case e.Lacks(a) || e.Lacks(b):
+		return value.Value{}, ""
 	case !ok || !also:
 		return value.Value{}, "a value cannot be a text"
 	case len(x)+len(y) > function.MaxText:

@@ -6,6 +6,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/uniomq/unio/internal/flow/lang/syntax"
 	"github.com/uniomq/unio/internal/lib/value"
 )
 
@@ -131,10 +132,19 @@ func substring(_ *Env, a []value.Value) (value.Value, string) {
 	return part(a[0].Text(), start, max(start, end)), ""
 }
 
+// Lacks reports whether a text that is joined from v is missing, because v is. So a template
+// notices a missing field also in a name that the statement has put together.
+func (e *Env) Lacks(v value.Value) bool {
+	return e.Profile == syntax.Unio && v.Kind() == value.Undefined
+}
+
 // joined returns the texts of values with a separator between them.
 func (e *Env) joined(separator string, values []value.Value) (value.Value, string) {
 	var out []byte
 	for i, v := range values {
+		if e.Lacks(v) {
+			return v, ""
+		}
 		if i > 0 {
 			out = append(out, separator...)
 		}
