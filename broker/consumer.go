@@ -155,11 +155,15 @@ func (c *Consumer) Abandon(read []store.Delivery) (n int) {
 	}
 	c.bytes = 0
 	c.mu.Unlock()
+	cause := DropQueueFull
+	if c.mailbox.b.isFull() {
+		cause = DropStoreFull
+	}
 	for i := range read {
 		m := read[i].Message
 		// A delivery with an ordinal is in the store, and the next Consumer gets it.
 		if read[i].Ordinal == 0 {
-			c.mailbox.b.loseFrom(c.mailbox.o.ID, DropQueueFull, m.Topic, m.ClientID)
+			c.mailbox.b.loseFrom(c.mailbox.o.ID, cause, m.Topic, m.ClientID)
 			n++
 		}
 	}

@@ -84,6 +84,8 @@ func (r *runner) awaitSpill(ctx context.Context, c *broker.Consumer) bool {
 
 // BeforeStop stores the messages that wait in memory, if the node is one of a cluster. That hands
 // its queues over to other nodes before the flows are closed.
+//
+// TODO: Do the same before a drain or a rebalance moves a queue, which now drops them.
 func (s *Flows) BeforeStop(ctx context.Context) {
 	if !s.clustered {
 		return

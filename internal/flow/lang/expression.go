@@ -132,12 +132,28 @@ func (c *compiler) binary(x *syntax.Binary) expression {
 	}
 	left, right := c.expression(x.Left), c.expression(x.Right)
 	operate, p := operations[c.profile][x.Op], c.place(x.Pos())
+	if isWrittenText(x) {
+		operate = join
+	}
 	return func(e *env) value.Value {
 		v, wrong := operate(e, left(e), right(e))
 		if wrong != "" {
 			return e.wrong(p, wrong)
 		}
 		return v
+	}
+}
+
+// isWrittenText reports whether x is a text of the statement, or is put together with one. Its
+// author means a text, even if a part happens to spell a number, as "21." does in a + '.' + b.
+func isWrittenText(x syntax.Expr) bool {
+	switch x := x.(type) {
+	case *syntax.Literal:
+		return x.Value.Kind() == value.Text
+	case *syntax.Binary:
+		return x.Op == "||" || x.Op == "+" && (isWrittenText(x.Right) || isWrittenText(x.Left))
+	default:
+		return false
 	}
 }
 
