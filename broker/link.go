@@ -37,7 +37,7 @@ type Link struct {
 	careful atomic.Bool   // messages leave one at a time
 	suspect atomic.Uint64 // ordinal of the oldest message without an answer
 	ends    atomic.Int64  // how many connections in a row have ended at it
-	// skipsAnnounce says that the other broker has refused Announce, and then closed the connection.
+	// skipsAnnounce says that the other broker has refused Announce, and then disconnected.
 	skipsAnnounce atomic.Bool
 	// hasReadMarks says that the record has what an earlier run has left. Holding the session
 	// guards it.

@@ -310,7 +310,7 @@ func TestTheAnnouncementNeedsNoRoom(t *testing.T) {
 	r.leave()
 }
 
-// With max_queued_messages 0, Debian's Mosquitto 2.0.11 ends a connection after each denied message.
+// With max_queued_messages 0, Debian's Mosquitto 2.0.11 disconnects after each denied message.
 func TestARefusedAnnouncementDoesNotEndEachConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, _ := serve(t, broker.Options{})
@@ -324,7 +324,9 @@ func TestARefusedAnnouncementDoesNotEndEachConnection(t *testing.T) {
 			inject(t, b, &store.Message{Topic: "out", QoS: 1})
 			r := connect()
 			state, m := r.receive("state", "1"), r.receive("out", "")
-			r.send(&mqtt.Ack{Kind: mqtt.PUBACK, PacketID: state.PacketID, Reason: mqtt.NotAuthorized})
+			r.send(&mqtt.Ack{
+				Kind: mqtt.PUBACK, PacketID: state.PacketID, Reason: mqtt.NotAuthorized,
+			})
 			if endsAtRefusal {
 				synctest.Wait()
 				r.leave()

@@ -60,7 +60,12 @@ func TestAShortConnectionSettlesAChangeUnlessItHasLeftABacklog(t *testing.T) {
 		backlog int
 		payload string
 		want    Verdict
-	}{{3, "theirs", Accepted}, {3, "old", Accepted}, {20, "theirs", Conflict}, {20, "old", Replaced}} {
+	}{
+		{3, "theirs", Accepted},
+		{3, "old", Accepted},
+		{20, "theirs", Conflict},
+		{20, "old", Replaced},
+	} {
 		var r Record
 		deliverChange(&r, func() {
 			connect(&r)

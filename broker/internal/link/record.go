@@ -28,8 +28,8 @@ const (
 	unsynced
 	// delivered says that it is only kept to judge other messages of its topic.
 	delivered
-	// unretained says that the other broker may have passed it on without retaining it. It waits for
-	// the next connection.
+	// unretained says that the other broker may have passed it on without retaining it. It waits
+	// for the next connection.
 	unretained
 	stages
 )
@@ -54,8 +54,8 @@ type Change struct {
 	since   time.Time // This is when it has become unread or unsynced.
 	// connection is the number of the latest connection at the time of the change.
 	connection int
-	// settledOn is the number of a connection on which the change has arrived, and so have all older
-	// messages of the other broker, or 0.
+	// settledOn is the number of a connection on which the change has arrived, and so have all
+	// older messages of the other broker, or 0.
 	settledOn int
 	// sentBefore is the Digest of an older change that has left meanwhile.
 	sentBefore uint64

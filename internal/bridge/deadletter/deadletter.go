@@ -56,8 +56,8 @@ type entry struct {
 	size int64
 	// value is a hash of a retained message, and 0 for any other.
 	value uint64
-	// topic is a hash of the topic if this is the newest letter that would set its retained message,
-	// and otherwise 0.
+	// topic is a hash of the topic if this is the newest letter that would set its retained
+	// message, and otherwise 0.
 	topic uint64
 }
 

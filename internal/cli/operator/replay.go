@@ -96,7 +96,8 @@ func (t *streamTarget) reportReplay(cmd *cobra.Command, r *replay.Replay) (err e
 	case r.State == replay.Running:
 		_, err = fmt.Fprintf(out, "The replay %s has begun.\n", r.ID)
 	case r.Outcome() == replay.Incomplete:
-		_, err = fmt.Fprintf(out, "Published %s. The replay is incomplete.\n", messages(r.Published))
+		_, err = fmt.Fprintf(out, "Published %s. The replay is incomplete.\n",
+			messages(r.Published))
 	default:
 		_, err = fmt.Fprintf(out, "Published %s.\n", messages(r.Published))
 	}

@@ -38,7 +38,8 @@ func (t *recording) routed(r broker.Routed) {
 }
 
 // describeRoute says who has got a message. Bridges and flows are named, but are no subscribers.
-// Streams and queues count as such, because clients may read them. The trace of a tenant has only the sessions of that tenant.
+// Streams and queues count as such, because clients may read them. The trace of a tenant has only
+// the sessions of that tenant.
 func (t *recording) describeRoute(r broker.Routed) (text string, hasSubscribers bool) {
 	var names []string
 	count := 0

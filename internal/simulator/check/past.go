@@ -115,7 +115,7 @@ func (m *model) checkCoverage(o *history.Object, inputs []*publication, got *inb
 	v := violation{rule: wrongCoverage, at: m.Settled, site: o.Site, object: o}
 	if !m.mayHaveGaps(o) {
 		m.count("a stream that must say that it is complete")
-		// A cluster has been formed before the plan begins, and its nodes were not all in reach then.
+		// A cluster is formed before the plan begins, and not all its nodes are in reach then.
 		counts := func(end time.Duration) bool { return end > 0 || !m.setup.IsCluster(o.Site) }
 		hasGap := slices.ContainsFunc(o.Gaps, func(gap history.Gap) bool { return counts(gap.To) })
 		if hasGap || o.CutBefore != nil && counts(*o.CutBefore) {
@@ -142,7 +142,7 @@ func (m *model) checkCoverage(o *history.Object, inputs []*publication, got *inb
 		m.count("a message whose absence a stream must admit")
 		isAcknowledged := p.qos > 0 && p.message.Acknowledged()
 		admits := func(gap history.Gap) bool {
-			return gap.Overlaps(p.earliest, routedBy) && !(gap.OnlyQoS0 && isAcknowledged)
+			return gap.Overlaps(p.earliest, routedBy) && (!gap.OnlyQoS0 || !isAcknowledged)
 		}
 		if o.CutBefore == nil || *o.CutBefore < p.earliest || !slices.ContainsFunc(o.Gaps, admits) {
 			v.publication = p

@@ -275,7 +275,7 @@ func (f *fanOut) mayBeSentAgain(crossed *publication) bool {
 	isInDoubt := crossed.qos == 0 && !f.bridgeIsCalm(crossed.earliest, crossed.earliest+while)
 	mayConflict := crossed.line.Direction == "both" && f.hasWriter[crossed.place]
 	if !f.setup.BridgeV5 { // The copy has no mark.
-		// A restart finds the topic lacking until the bridge has stored that the change has arrived.
+		// A restart finds the topic lacking until the bridge has stored the arrival of the change.
 		forgottenBy := f.afterCalm(crossed.earliest, confirmTime+lazySync)
 		return mayConflict || isInDoubt || crossed.line.Direction == "out" && mayReconnect ||
 			f.had(crossed.earliest, forgottenBy, processEnds...)

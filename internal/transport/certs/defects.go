@@ -83,7 +83,8 @@ func restrictionOf(ca *x509.Certificate, err error) Defect {
 		return defectOfCA(ca, "has nameConstraints that exclude the server",
 			"issue it again with the server's names")
 	case len(ca.ExtKeyUsage) > 0 && !slices.ContainsFunc(ca.ExtKeyUsage, forServers):
-		return defectOfCA(ca, "has no serverAuth in its extendedKeyUsage", "issue it again with that")
+		return defectOfCA(ca, "has no serverAuth in its extendedKeyUsage",
+			"issue it again with that")
 	}
 	return Defect{}
 }

@@ -109,7 +109,8 @@ func TestEqualIDsBelowSeveralMountPointsDoNotFlapTogether(t *testing.T) {
 		c.Listeners[1].MountPoint, c.Listeners[2].MountPoint = "a/", "b/"
 	})
 	for _, address := range slices.Repeat(d.Addrs()[:3], 2) {
-		servertest.MustConnect(t, address, mqtt.Connect{Version: mqtt.V5, ClientID: "steady"}).Close()
+		steady := mqtt.Connect{Version: mqtt.V5, ClientID: "steady"}
+		servertest.MustConnect(t, address, steady).Close()
 	}
 	for range 5 {
 		d.comeAndGo("sleepy")
