@@ -90,7 +90,8 @@ func (ls *Letters) add(e entry) {
 
 func (ls *Letters) entryOf(id uint64, data []byte, d *store.Delivery) entry {
 	e := entry{id: id, size: int64(len(data))}
-	if m := d.Message; d.Retain {
+	if d.Message.Retain {
+		m := d.Message
 		e.topic = maphash.String(ls.seed, m.Topic)
 		e.value = maphash.Comparable(ls.seed,
 			[...]uint64{e.topic, maphash.Bytes(ls.seed, m.Payload), uint64(m.Accepted)})
