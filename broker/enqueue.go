@@ -5,10 +5,15 @@ import "github.com/uniomq/unio/store"
 // enqueue adds a delivery to the transaction, for the queue of a stored session. options are those
 // of the subscription, if there is one.
 func (bt *batch) enqueue(sub *subscriber, d store.Delivery, options byte) {
-	var limit store.Limit
+	bt.enqueueWithin(sub, d, bt.limitFor(sub, &d, options))
+	bt.commit.mailboxes = bt.commit.mailboxes || sub.mailbox.Load() != nil
+}
+
+// limitFor returns the limit at which the store drops a new delivery.
+func (bt *batch) limitFor(sub *subscriber, d *store.Delivery, options byte) (limit store.Limit) {
 	box := sub.mailbox.Load()
 	switch {
-	case isFromFeed(&d): // A feed adds little at a time, and its cursor has passed the message.
+	case isFromFeed(d): // A feed adds little at a time, and its cursor has passed the message.
 	// The mailbox is closed for now, and a client's limit must not drop its messages.
 	case box == nil && options&ownLimit != 0:
 		limit.Bytes = max(closedLimit.Bytes, bt.env.storeRoom(bt.o).Free)
@@ -24,8 +29,7 @@ func (bt *batch) enqueue(sub *subscriber, d store.Delivery, options byte) {
 		limit = bt.withinRoom(sub, bound.floor, d.Message,
 			bt.widenStored(sub, d.Message, bound.limit))
 	}
-	bt.enqueueWithin(sub, d, limit)
-	bt.commit.mailboxes = bt.commit.mailboxes || box != nil
+	return limit
 }
 
 // enqueueWithin adds a delivery to the transaction, which the store drops if the queue has reached

@@ -7,7 +7,7 @@ import (
 )
 
 // A Consumer that cannot get rid of its messages moves those in memory to its stored queue. There
-// they are bounded like those of StoreQoS0, and outlast the process.
+// they outlast the process, and take no room above the queue's floor.
 
 // One transaction of Spill has at most so many deliveries, and about so many bytes.
 const spillMessages, spillBytes = 1000, 1 << 20
@@ -69,10 +69,13 @@ func (c *Consumer) spillSome(all []store.Delivery) (n int) {
 	bt, done := m.b.newBatch(), make(chan error, 1)
 	for size := int64(0); n < min(len(all), spillMessages) && size < spillBytes; n++ {
 		d := all[n]
+		d.QoS = 0 // It must not displace a message that was acknowledged.
+		limit := bt.limitFor(m.sub, &d, ownLimit)
 		d.QoS = 1 // The store keeps only what must be settled.
-		bt.enqueue(m.sub, d, ownLimit)
+		bt.enqueueWithin(m.sub, d, limit)
 		size += d.Message.Size()
 	}
+	bt.commit.mailboxes = true
 	bt.commit.term, bt.commit.isLazy = m.term, !m.b.mode.inCluster()
 	bt.commit.then = func(err error) { done <- err }
 	bt.finish(nil)
