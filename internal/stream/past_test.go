@@ -119,7 +119,8 @@ func TestTheTopicThatTakesTheRoomLosesFirst(t *testing.T) {
 	}
 	testenv.Until(t, "the history is within its size", func() bool {
 		status := h.Status(h.Find("", "s"))
-		return status.Partitions[0].Bytes <= 1_050_000 && status.CutBySize.N >= 40
+		return len(status.Partitions) > 0 && status.Partitions[0].Bytes <= 1_050_000 &&
+			status.CutBySize.N >= 40
 	})
 	readings, _ := h.rest(h.reader(Selection{Filter: "sensor/+"}, Start{}), 100)
 	pictures, _ := h.rest(h.reader(Selection{Filter: "camera"}, Start{}), 100)
