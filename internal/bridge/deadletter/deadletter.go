@@ -90,7 +90,7 @@ func (ls *Letters) add(e entry) {
 
 func (ls *Letters) entryOf(id uint64, data []byte, d *store.Delivery) entry {
 	e := entry{id: id, size: int64(len(data))}
-	if d.Message.Retain {
+	if d.Retain {
 		m := d.Message
 		e.topic = maphash.String(ls.seed, m.Topic)
 		e.value = maphash.Comparable(ls.seed,
