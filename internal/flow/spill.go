@@ -85,7 +85,9 @@ func (r *runner) awaitSpill(ctx context.Context, c *broker.Consumer) bool {
 // BeforeStop stores the messages that wait in memory, if the node is one of a cluster. That hands
 // its queues over to other nodes before the flows are closed.
 //
-// TODO: Do the same before a drain or a rebalance moves a queue, which now drops them.
+// TODO: A drain, a rebalance and a stop without a quorum still drop them. Store each message that
+// has waited for spillEvery, whatever the cause. That also covers a slow or hanging target, and
+// can replace heldUp and resting.
 func (s *Flows) BeforeStop(ctx context.Context) {
 	if !s.clustered {
 		return
