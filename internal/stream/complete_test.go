@@ -63,6 +63,7 @@ func TestARangeHasTheMessagesOfAllRunsWithItsDates(t *testing.T) {
 	// The next run begins with a clock that is behind these dates.
 	began := clock.Now().UnixMilli() + 3_600_000
 	for run := range 3 {
+		h.partition() // Until it is open, it would take dates in the future for the last run's.
 		for n := range int64(perRun) {
 			h.publish("a", fmt.Sprint(run, ":", n), began+n)
 		}
