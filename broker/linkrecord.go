@@ -38,6 +38,10 @@ func (m *mailbox) changeOf(msg *store.Message, qos byte, id uint32) link.Change 
 
 // beginChange is called before a mailbox is offered bt.message, which is retained. It returns the
 // mailbox if endChange must follow.
+//
+// TODO: A change can be forgotten if the queue is full while the Link is replaced or its mailbox is
+// closed, so that the other broker never gets it. The cause is not known. `make simulate SITES=1,1`
+// shows it with SEED=3247714841, 3247714911 and 3247715118.
 func (bt *batch) beginChange(s match, minQoS byte) *mailbox {
 	options := mqtt.SubscribeOptions(s.Options)
 	box := s.Key.linkMailbox()
