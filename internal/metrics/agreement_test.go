@@ -191,6 +191,7 @@ func TestTopicsMetricsAndStatsHaveTheSameNumbers(t *testing.T) {
 		p := x.startPart()
 		x.live()
 		time.Sleep(4 * time.Hour) // now only the uptime changes, and its length does not
+		synctest.Wait()           // A refresh is due now, and replaces retained messages.
 		page, stats := scrape(t, p.Handler(), "/metrics"), flatten(p.Stats())
 		for name, n := range stats {
 			if got, ok := page[name]; !ok || got != n && !moves(name) {
