@@ -97,6 +97,12 @@ func Make() *Broker {
 // connectParts gives each part what it needs of the others.
 func (b *Broker) connectParts() {
 	env := &b.environment
+	env.retainedValue = func(name string) *store.Message {
+		if entry, found := b.retained.Get(name); found {
+			return entry.Message
+		}
+		return nil
+	}
 	env.afterCommit = afterCommit{
 		putRetained:       func(m *store.Message) { b.retained.Put(m) },
 		reconcileRetained: b.retained.reconcile, trim: b.trimmer.add,

@@ -88,7 +88,7 @@ func sendLocked(c *conn, bt *batch, d *store.Delivery) DropCause {
 			return fate
 		}
 	}
-	if d.Retain && c.client.Bridge && bt.isReplaced(c.b) {
+	if d.Retain && c.client.Bridge && bt.isReplaced() {
 		d.Retain = false
 	}
 	full := c.Load() >= bt.maxBuffered()

@@ -20,6 +20,8 @@ type environment struct {
 	options     atomic.Pointer[Options] // Reconfigure replaces them, and nothing changes them.
 	mode        mode
 	afterCommit afterCommit
+	// retainedValue returns the retained message of a topic in this broker's memory, or nil.
+	retainedValue func(name string) *store.Message
 
 	// Start sets these three.
 	store   store.Store

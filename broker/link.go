@@ -39,14 +39,11 @@ type Link struct {
 	ends    atomic.Int64  // how many connections in a row have ended at it
 	// skipsAnnounce says that the other broker has refused Announce, and then disconnected.
 	skipsAnnounce atomic.Bool
-	// hasReadMarks says that the record has what an earlier run has left. Holding the session
-	// guards it.
-	hasReadMarks bool
 }
 
 // OpenLink opens the mailbox of a Link.
 func (b *Broker) OpenLink(ctx context.Context, o MailboxOptions) (*Link, error) {
-	l := &Link{mailbox: mailbox{o: o, record: new(link.Record)}}
+	l := &Link{mailbox: mailbox{o: o}}
 	release, err := b.openMailbox(ctx, &l.mailbox)
 	if err != nil {
 		return nil, err

@@ -142,7 +142,7 @@ func (c linkConn) fillRecord() (err error) {
 	pe := c.peer
 	f := recordFiller{linkConn: c, box: &pe.link.mailbox}
 	f.repeatsOneWay = !pe.sessionPresent || !pe.isUnio || f.box.transfer.HasGap
-	if !pe.link.hasReadMarks {
+	if !f.box.record.HasReadMarks {
 		f.marks, err = f.box.readMarks()
 		if err != nil {
 			return fmt.Errorf("read which retained messages the remote broker lacks: %w", err)
@@ -158,7 +158,7 @@ func (c linkConn) fillRecord() (err error) {
 	for _, name := range slices.Sorted(maps.Keys(f.marks)) {
 		f.addClearing(name)
 	}
-	pe.link.hasReadMarks = true
+	f.box.record.HasReadMarks = true
 	if len(f.box.transfer.Filters) > 0 || f.box.transfer.HasGap {
 		f.box.transfer.Filters, f.box.transfer.HasGap = nil, false
 		f.box.stageTransfer(f.bt)

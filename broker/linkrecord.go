@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/firstreceived"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/topic"
 )
 
 // A Link keeps the retained messages of the other broker up to date with a link.Record. This file
@@ -28,6 +28,32 @@ func (s *subscriber) linkMailbox() *mailbox {
 	return nil
 }
 
+// linkRecord returns the record of the session, or nil. It belongs to the session and not to a
+// Link, so that it also learns what happens between two Links, and while their commits end.
+func (s *subscriber) linkRecord() *link.Record {
+	if long := s.long.Load(); long != nil {
+		return long.linkRecord.Load()
+	}
+	return nil
+}
+
+// withLinkRecord returns s.linkRecord, and makes it if there is none.
+func (s *subscriber) withLinkRecord() *link.Record {
+	if s.linkRecord() == nil {
+		s.withLongQueue().linkRecord.CompareAndSwap(nil, new(link.Record))
+	}
+	return s.linkRecord()
+}
+
+// isOfClosedLink reports whether the options of a subscription, as the store has them, show that
+// the session is that of a Link which is not open yet.
+func (s *subscriber) isOfClosedLink(options byte) bool {
+	o := mqtt.SubscribeOptions(options)
+	return options&ownLimit != 0 && o == o.Bridged() && !isFeedSubscription(options) &&
+		s.mailbox.Load() == nil && s.receiver.Load() == forMailbox &&
+		!strings.HasPrefix(s.key, flowIDs)
+}
+
 // changeOf returns m as a change that the mailbox gets by a subscription.
 func (m *mailbox) changeOf(msg *store.Message, qos byte, id uint32) link.Change {
 	return link.Change{
@@ -36,36 +62,47 @@ func (m *mailbox) changeOf(msg *store.Message, qos byte, id uint32) link.Change 
 	}
 }
 
+// refitChange returns a change of an earlier time as the options of the mailbox make it. isWanted
+// is false if they do not select it.
+func (m *mailbox) refitChange(msg *store.Message) (_ link.Change, isWanted bool) {
+	i := slices.IndexFunc(m.o.Filters,
+		func(s store.Subscription) bool { return topic.Match(s.Filter, msg.Topic) })
+	if i < 0 || m.o.Match != nil && !m.o.Match(msg, new(Memo)) {
+		return link.Change{}, false
+	}
+	s := m.o.Filters[i]
+	qos := m.b.options.Load().deliveryQoS(msg.QoS, mqtt.SubscribeOptions(s.Options))
+	return m.changeOf(msg, qos, s.ID), true
+}
+
 // beginChange is called before a mailbox is offered bt.message, which is retained. It returns the
-// mailbox if endChange must follow.
-//
-// TODO: A change can be forgotten if the queue is full while the Link is replaced or its mailbox is
-// closed, so that the other broker never gets it. The cause is not known. `make simulate SITES=1,1`
-// shows it with SEED=3247714841, 3247714911 and 3247715118.
-func (bt *batch) beginChange(s match, minQoS byte) *mailbox {
-	options := mqtt.SubscribeOptions(s.Options)
-	box := s.Key.linkMailbox()
-	if box == nil {
-		isOfClosedLink := s.Key.mailbox.Load() == nil && options == options.Bridged() &&
-			!strings.HasPrefix(s.Key.key, flowIDs)
-		if isOfClosedLink && bt.mayMark() {
-			bt.stageMark(s.Key.key, bt.kept().Topic, link.Mark{})
-		}
+// record if endChange must follow.
+func (bt *batch) beginChange(s match, minQoS byte) *link.Record {
+	record := s.Key.linkRecord()
+	if record == nil {
 		return nil
 	}
-	c := box.changeOf(bt.kept(), max(bt.o.deliveryQoS(bt.message.qos, options), minQoS), s.ID)
-	if c.IsTwoWay {
-		c.Replaced = bt.replacedDigest(box.b)
+	qos := max(bt.o.deliveryQoS(bt.message.qos, mqtt.SubscribeOptions(s.Options)), minQoS)
+	// Without a Link nobody knows yet whether the topic goes both ways.
+	c := link.Change{
+		Delivery: store.Delivery{Message: bt.kept(), QoS: qos, SubscriptionID: s.ID, Retain: true},
+		IsTwoWay: true,
 	}
-	box.record.Begin(c, func() bool { return bt.isReplaced(box.b) })
-	return box
+	if box := s.Key.linkMailbox(); box != nil {
+		c = box.changeOf(bt.kept(), qos, s.ID)
+	}
+	if c.IsTwoWay {
+		c.Replaced = bt.replacedDigest()
+	}
+	record.Begin(c, bt.isReplaced)
+	return record
 }
 
 // replacedDigest returns the link.Digest of the value that bt.message replaces, or 0.
-func (bt *batch) replacedDigest(b *Broker) uint64 {
+func (bt *batch) replacedDigest() uint64 {
 	old := bt.message.replaced
-	if b.mode.inCluster() { // There a message is retained after it was routed.
-		old = b.Retained().Local().Get(bt.kept().Topic)
+	if bt.env.mode.inCluster() { // There a message is retained after it was routed.
+		old = bt.env.retainedValue(bt.kept().Topic)
 	}
 	if old == nil {
 		return 0
@@ -74,13 +111,13 @@ func (bt *batch) replacedDigest(b *Broker) uint64 {
 }
 
 // endChange notes the fate of bt.message. isStored says that it was meant for the stored queue.
-func (bt *batch) endChange(box *mailbox, fate DropCause, isStored bool) {
+func (bt *batch) endChange(sub *subscriber, record *link.Record, fate DropCause, isStored bool) {
 	way := wayOf(fate)
 	if way == link.Sent && isStored {
-		way = link.Queued
+		way, bt.commit.mailboxes = link.Queued, true
 	}
-	if mark, isNew := box.record.Routed(bt.kept(), way, bt.mayMark()); isNew {
-		bt.stageMark(box.o.ID, bt.kept().Topic, mark)
+	if mark, isNew := record.Routed(bt.kept(), way, bt.mayMark()); isNew {
+		bt.stageMark(sub.key, bt.kept().Topic, mark)
 	}
 }
 
@@ -100,28 +137,32 @@ func (bt *batch) mayMark() bool { return !bt.message.unstored && !systopic.IsSys
 
 // noteDroppedChange is called for a delivery that a session has dropped for lack of room.
 func (bt *batch) noteDroppedChange(sub *subscriber, d store.Delivery) {
-	box := sub.linkMailbox()
-	if box == nil || !d.Message.Retain {
+	record := sub.linkRecord()
+	if record == nil || !d.Message.Retain {
 		return
 	}
-	if mark, isNew := box.record.Dropped(d, !systopic.IsSys([]byte(d.Message.Topic))); isNew {
-		bt.stageMark(box.o.ID, d.Message.Topic, mark)
+	if mark, isNew := record.Dropped(d, !systopic.IsSys([]byte(d.Message.Topic))); isNew {
+		bt.stageMark(sub.key, d.Message.Topic, mark)
 	}
 }
 
 // noteCommittedChange is called for each Enqueue of a retained message, when its commit has ended.
 func (bt *batch) noteCommittedChange(sub *subscriber, cmd *store.Command, err error) {
-	box, m := sub.linkMailbox(), cmd.Delivery.Message
-	if box == nil {
+	record, m, ordinal := sub.linkRecord(), cmd.Delivery.Message, cmd.Ordinal
+	if record == nil {
 		return
+	}
+	// A command that is void as a retry has no ordinal.
+	if box := sub.linkMailbox(); box != nil && ordinal == 0 {
+		ordinal = box.newest.Load()
 	}
 	if cmd.Dropped || err != nil && cmd.Ordinal == 0 {
 		bt.noteDroppedChange(sub, store.Delivery{Message: m})
-	} else { // A command that is void as a retry has no ordinal.
-		box.record.Committed(m, cmp.Or(cmd.Ordinal, box.newest.Load()))
+	} else {
+		record.Committed(m, ordinal)
 	}
 	if link.IsCopy(m) {
-		box.record.CopyCommitted(cmd.Ordinal)
+		record.CopyCommitted(cmd.Ordinal)
 	}
 	if err == nil && (cmd.Dropped || link.IsCopy(m)) { // The queue may be empty by now.
 		sub.changePeer(func(c linkConn) { c.peer.paceTimer.Reset(0) })

@@ -231,3 +231,35 @@ func TestATransferSendsAValueWhoseChangeAFullQueueHasDropped(t *testing.T) {
 		r.leave()
 	})
 }
+
+func TestAChangeBetweenTwoLinksIsSentIfTheSecondOneWantsIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, link := withRetained(t, 0)
+		link.Close(false)
+		link = openLink(t, b, broker.MailboxOptions{Filters: toGet(1, "z/#", "y/#")})
+		acceptInBubble(t, link, ofUnio(oneAtATime(false))).expectNoMore()
+		link.Close(false)
+		for _, name := range []string{"y/1", "z/1"} {
+			inject(t, b, &store.Message{Topic: name, Payload: []byte("new"), Retain: true})
+		}
+		link = openLink(t, b, broker.MailboxOptions{Filters: toGet(1, "z/#")})
+		r := acceptInBubble(t, link, ofUnio(oneAtATime(true)))
+		r.receive("z/1", "new")
+		r.expectNoMore()
+	})
+}
+
+func TestAValueAtQoS0IsSentAgainIfItHasLeftBehindAnUnansweredMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, link := withRetained(t, 0)
+		acceptInBubble(t, link, ofUnio(mqtt.Connack{})).expectNoMore()
+		inject(t, b, &store.Message{Topic: "z/event", Payload: []byte("on"), QoS: 1})
+		inject(t, b, &store.Message{Topic: "z/value", Payload: []byte("new"), Retain: true})
+		for range 2 {
+			r := acceptInBubble(t, link, ofUnio(mqtt.Connack{SessionPresent: true}))
+			r.receive("z/event", "on")
+			r.receive("z/value", "new")
+			r.leave()
+		}
+	})
+}

@@ -54,8 +54,8 @@ type MailboxOptions struct {
 	// acknowledged is not lost if the process ends. Otherwise all messages are only in memory.
 	Stored bool
 	// MaxMessages and MaxBytes limit what waits. Zero: as for clients (Limits.MaxQueuedMessages and
-	// MaxQueuedBytes). None: no limit. If one is set, at least 4 GiB may wait while the mailbox is
-	// closed.
+	// MaxQueuedBytes). None: no limit. If one is set, and for each Link, at least 4 GiB may wait
+	// while the mailbox is closed.
 	MaxMessages int
 	MaxBytes    int64
 	// Floor, if it is not zero, also bounds the mailbox by room. Above so many messages or bytes, a
@@ -232,6 +232,11 @@ func (b *Broker) openMailbox(ctx context.Context, m *mailbox) (release func(), e
 	sub.away.Store(nil)
 	sub.isBeforeV5.Store(m.o.Once || m.consumer == nil) // a Link always gets one copy
 	sub.receiveAsMailbox()
+	if m.consumer == nil {
+		m.record = sub.withLinkRecord()
+	} else if long := sub.long.Load(); long != nil {
+		long.linkRecord.Store(nil)
+	}
 	if sub.mailbox.Swap(m) == nil {
 		b.counters.mailboxes.Add(1)
 	}
@@ -283,8 +288,12 @@ func (m *mailbox) subscribe() (known chan struct{}) {
 	}
 	if m.record != nil {
 		m.noteNewFilters(bt, wasParked)
+		m.record.Refit(m.refitChange)
 	}
 	for _, s := range m.o.subscriptions() {
+		if m.record != nil { // After a restart, the session must be known for that of a Link.
+			s.Options |= ownLimit
+		}
 		has, ok := m.b.router.Find(m.sub, s.Filter)
 		if !ok || has.Options != s.Options || has.ID != s.ID {
 			m.b.router.addSubscription(bt, m.sub, s)

@@ -15,16 +15,16 @@ const simultaneous = 1000
 
 // isReplaced reports whether another client has changed the topic of bt.message since that was
 // retained. In a cluster nobody can tell yet, because a message is retained after it was routed.
-func (bt *batch) isReplaced(b *Broker) bool {
+func (bt *batch) isReplaced() bool {
 	m := &bt.message
 	if !m.isRetained {
 		return false
 	}
-	current, found := b.retained.Get(m.stored.Topic)
-	if !found {
+	current := bt.env.retainedValue(m.stored.Topic)
+	if current == nil {
 		return len(m.payload) > 0
 	}
-	return current.Message != m.stored
+	return current != m.stored
 }
 
 // isOvertaken reports whether the bridge of c may have got the retained message of a topic before

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/headroom"
+	"github.com/uniomq/unio/broker/internal/link"
 	"github.com/uniomq/unio/internal/lib/limits/queueroom"
 	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
@@ -72,8 +73,9 @@ func (m *mailbox) bound(o *Options) queueBound {
 	return b
 }
 
-// longQueue is what only a session with a long queue needs.
+// longQueue is what only a session with a long queue needs, or that of a Link.
 type longQueue struct {
+	linkRecord atomic.Pointer[link.Record]
 	// burst is nil until the queue gets a message of a burst.
 	burst atomic.Pointer[headroom.Room]
 	// backstop is the limit for the store while the queue is bounded by room and has reached its

@@ -3,6 +3,7 @@ package broker
 import (
 	"strings"
 
+	"github.com/uniomq/unio/broker/internal/link"
 	"github.com/uniomq/unio/broker/internal/router"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -131,17 +132,17 @@ func (*mailboxReceiver) Offer(bt *batch, s match, turn router.Turn) router.Outco
 	if s.Options&storesQoS0 != 0 {
 		minQoS = 1 // The store keeps only what must be settled.
 	}
-	var ofLink *mailbox
+	var record *link.Record
 	if bt.message.retain {
-		ofLink = bt.beginChange(s, minQoS)
+		record = bt.beginChange(s, minQoS)
 	}
 	fate = bt.sendUnlessStored(s, turn, minQoS)
 	isStored := fate == pending
 	if isStored {
 		fate = bt.storeDelivery(s)
 	}
-	if ofLink != nil {
-		bt.endChange(ofLink, fate, isStored)
+	if record != nil {
+		bt.endChange(s.Key, record, fate, isStored)
 	}
 	return outcomeOf(fate)
 }
@@ -248,7 +249,7 @@ func (bt *batch) storeDelivery(s match) DropCause {
 // fateWhileAway returns what becomes of a message that is not queued for a session without a
 // connection. A client expects to miss it, but the subscribers behind a Link do not.
 func (s *subscriber) fateWhileAway() DropCause {
-	if box := s.mailbox.Load(); box != nil && box.consumer == nil {
+	if box := s.mailbox.Load(); box != nil && box.consumer == nil || s.linkRecord() != nil {
 		return DropBufferFull
 	}
 	return skipped

@@ -50,6 +50,9 @@ func (r *messageRouter) subscribe(sub *subscriber, s store.Subscription) (isNew 
 	if s.Options&(storesQoS0|ownLimit) != 0 {
 		sub.receiveAsMailbox()
 	}
+	if sub.isOfClosedLink(s.Options) {
+		sub.withLinkRecord()
+	}
 	if !r.Subscribe(sub, s) {
 		return false
 	}

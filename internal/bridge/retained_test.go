@@ -75,11 +75,12 @@ func TestRetainedValuesFollowTheQueue(t *testing.T) {
 	t.Parallel()
 	edge, hub := begin(t), begin(t)
 	x := to(hub, "x", 5, config.BridgeTopic{Pattern: "t", Out: true, QoS: 1})
+	x.MaxQueuedMessages = 100
 	edge.startUnconnected(x)
 	for i := range 100 {
 		edge.retain(fmt.Sprint("t ", i))
 	}
-	edge.broker.SetRetained(&store.Message{Topic: "t", Payload: []byte("dropped"), Retain: true})
+	edge.retain("t dropped")
 	edge.reload(x)
 	// The hub may reorder messages of different QoS for its own client, but retains the last one.
 	for range 101 {

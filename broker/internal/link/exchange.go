@@ -56,12 +56,21 @@ func (r *Record) Connected(hasTwoWay bool, roundTrip time.Duration, window int, 
 	r.lastCopy = 0
 }
 
-// Disconnected notes that the changes that were sent past the stored queue may be lost.
+// Disconnected notes that the changes that have left without an acknowledgement to come may be
+// lost.
 func (r *Record) Disconnected() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, s := range [...]stage{direct, unread, unsynced, unretained} {
 		for c := r.oldest(s); c != nil; c = r.oldest(s) {
+			r.makeLacking(c)
+		}
+	}
+	// The queue forgets a message at QoS 0 when it leaves, even behind one without an answer.
+	for e := r.byStage[queued].Front(); e != nil; {
+		c := e.Value.(*Change)
+		e = e.Next()
+		if c.hasLeft && c.QoS == 0 {
 			r.makeLacking(c)
 		}
 	}

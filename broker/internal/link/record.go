@@ -75,6 +75,9 @@ func (c *Change) has(payload []byte) bool { return bytes.Equal(c.Message.Payload
 // what must be sent again, which older messages must not be retained there, and which side wins a
 // conflict. Any goroutine may use it.
 type Record struct {
+	// HasReadMarks says that it has what an earlier run has left. Holding the session guards it.
+	HasReadMarks bool
+
 	size atomic.Int64 // It lets the messages of other topics pass without the lock.
 
 	mu        sync.Mutex
@@ -174,6 +177,26 @@ func (r *Record) Begin(c Change, isReplaced func() bool) {
 		}
 	}
 	r.put(&c, direct)
+}
+
+// Refit adapts the changes to the options of a new Link. fit returns what these make of a message,
+// and whether they select it.
+func (r *Record) Refit(fit func(*store.Message) (Change, bool)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for s := range stages {
+		for e := r.byStage[s].Front(); e != nil; {
+			c := e.Value.(*Change)
+			e = e.Next()
+			fitted, isWanted := fit(c.Message)
+			c.IsTwoWay = fitted.IsTwoWay
+			if !isWanted {
+				r.remove(c)
+			} else if !c.hasLeft {
+				c.QoS, c.SubscriptionID = fitted.QoS, fitted.SubscriptionID
+			}
+		}
+	}
 }
 
 // A Way is what routing has done with a change.
