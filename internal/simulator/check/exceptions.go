@@ -65,6 +65,18 @@ var exceptions = []predicate{
 		}
 		return v.publication.repeatable && !v.isReplay()
 	}},
+	// concepts.md: a crash may undo the drop of a displaced message. It then comes before the
+	// repeats of those at QoS 1 that have passed it.
+	{"displaced-before-crash", rules(outOfOrder), func(m *model, v *violation) bool {
+		old, sub := v.publication, v.subscription
+		if sub == nil || sub.qosOf(v.other) != 1 || !m.mayBeDisplaced(sub.session, old) {
+			return false
+		}
+		return slices.ContainsFunc(sub.session.deliveries, func(d *history.Delivery) bool {
+			return d.ID == v.other.message.ID && d.Connection != v.delivery.Connection &&
+				d.At <= v.at && m.had(d.At-moment, d.At+lazySync, processEnds...)
+		})
+	}},
 	// concepts.md: what goes to a clean session, or at QoS 0, is not recorded. After a crash, the
 	// publisher or the feature that has published it does so again.
 	{"sent-before-crash", rules(duplicate), func(m *model, v *violation) bool {

@@ -88,6 +88,14 @@ var repeatBorders = []border{
 			receive(subscriber, m, 1, 11)
 		}
 	}},
+	{"displaced-before-crash", func(s stage, which side) {
+		subscriber, arrived := subscribe(s.join(persistent), "a/#", 1), displace(s, 0, 20)
+		for _, m := range arrived {
+			receive(subscriber, m, 1, 13)
+		}
+		s.fault(either(which, plan.Kill, plan.Pause), 0, 13.1, 14)
+		receive(reconnect(subscriber, 13.1, 15), arrived[0].Connection.Client.Messages[0], 1, 15)
+	}},
 	{"sent-before-crash", func(s stage, which side) {
 		subscriber, m := subscribe(s.join(persistent), "a/#", 0), publish(s.join(plain), 2, 10)
 		m.Sends = 2

@@ -48,6 +48,19 @@ var valueExceptions = []predicate{
 				m.had(p.earliest, m.calmAfter(p.site, p.earliest+lazySync), processEnds...)
 		})
 	}},
+	// concepts.md: so may a change that has crossed the bridge. The value that it had replaced is
+	// then the site's again, and news for the remote broker.
+	{"value-restored-by-crash", rules(duplicate), func(m *model, v *violation) bool {
+		crossed := v.publication
+		if crossed.route != byBridge || crossed.site != remote || !crossed.retain {
+			return false
+		}
+		value := crossed.parent
+		return slices.ContainsFunc(m.changesAt(value.place), func(p *publication) bool {
+			return p != value && p.earliest >= value.earliest && p.earliest <= v.at &&
+				!m.isDurable(p) && m.had(p.earliest, p.earliest+lazySync, processEnds...)
+		})
+	}},
 	// ADR 175: a message that a cluster has not acknowledged may have reached only some shards.
 	{"value-not-acknowledged", rules(differentValues), func(m *model, v *violation) bool {
 		t := v.shared

@@ -185,6 +185,12 @@ var valueBorders = []border{
 		value.Answered = either(which, never, value.Answered)
 		l.end(value, nil)
 	}},
+	{"value-restored-by-crash", func(s stage, which side) {
+		l := newLink(s, "out")
+		l.repeat(2)
+		l.clear(local, either[byte](which, 0, 2), 19)
+		s.fault(plan.PowerCut, 0, 19.5, 21)
+	}},
 	{"value-lost-in-crash", func(s stage, which side) {
 		l := newLink(s, "out")
 		s.fault(plan.PowerCut, 0, 80.1, 81)
