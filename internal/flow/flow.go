@@ -107,7 +107,7 @@ func (s *executor) newRunning(name string, from *source, d *Definition) *running
 // only the results of the stage.
 func (f *running) addRunner(a *flowfile.Action, getsMessages bool) *runner {
 	r := &runner{f: f, a: a, id: mailboxIDs + f.name + "/" + a.Name}
-	r.heldUp, r.crashKeys = make(chan struct{}, 1), f.crashKeysOf(a)
+	r.busy, r.crashKeys = make(chan struct{}, 1), f.crashKeysOf(a)
 	r.stopping, r.beginStop = context.WithCancel(context.Background())
 	r.retries = f.retryTopic(a.Name)
 	r.status.oldest = make([]atomic.Int64, a.Workers)

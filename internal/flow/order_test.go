@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/flow/flowfile"
@@ -128,6 +129,24 @@ func TestMessagesAtQoS0AreStoredWhileTheTargetFails(t *testing.T) {
 		want = want[2:]
 	}
 	expect(t, to.got, want...)
+}
+
+func TestMessagesAtQoS0AreStoredBehindASlowTargetAndArriveOnce(t *testing.T) {
+	t.Parallel()
+	to := serve(t, func(body string) int {
+		if body == "0" || body == "1" {
+			time.Sleep(5500 * time.Millisecond) // The attempt outlasts the grace of an action's end.
+		}
+		return http.StatusOK
+	})
+	s := begin(t, t.TempDir(), toWeb(to, allOfA, "body = '${payload}'"))
+	defer s.end()
+	want := s.publishAsMany(oneTopic, 0, 0, 100)
+	s.awaitStored(99)
+	expect(t, to.got, want...)
+	if a := s.flows.List()[0].Actions[0]; a.Retries != 0 {
+		t.Errorf("the action is %+v", a)
+	}
 }
 
 func TestAnEditIsTriedOnTheQueuedMessages(t *testing.T) {

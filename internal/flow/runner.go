@@ -37,8 +37,8 @@ type runner struct {
 	births  *births  // nil: the action does not decode Sparkplug
 	standby *standby // nil without births, or without a cluster
 
-	// heldUp gets a value when an attempt has failed, or a worker rests.
-	heldUp chan struct{}
+	// busy gets a value when a worker has taken messages.
+	busy chan struct{}
 	// stopping ends with beginStop, before the node hands the queue over.
 	stopping         context.Context
 	beginStop        context.CancelFunc
@@ -106,7 +106,8 @@ func (r *runner) run(ctx context.Context, left *remains, name string) (cause err
 	if c.IsSpilling() {
 		left.spill()
 	}
-	ctx, fail := context.WithCancelCause(ctx)
+	action := ctx
+	ctx, fail := context.WithCancelCause(action)
 	defer fail(nil)
 	last, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
@@ -150,7 +151,10 @@ func (r *runner) run(ctx context.Context, left *remains, name string) (cause err
 	} else {
 		unread = in.read(ctx, left.jobs)
 	}
-	defer time.AfterFunc(grace, end).Stop()
+	go func() {
+		r.awaitGraceEnd(action, last, context.Cause(ctx))
+		end()
+	}()
 	for _, w := range in.workers {
 		w.jobs.Close()
 	}

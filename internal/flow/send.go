@@ -22,7 +22,9 @@ func (w *worker) attempt(all []*job) {
 		return
 	}
 	began := time.Now()
+	w.r.status.inAttempts.Add(int64(len(all)))
 	sent := w.try(w.r.a, all)
+	w.r.status.inAttempts.Add(-int64(len(all)))
 	if len(sent) > 0 {
 		w.r.status.sent.Add(int64(len(sent)))
 		w.r.status.answered(time.Since(began))

@@ -1,7 +1,6 @@
 package flow
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -12,11 +11,15 @@ import (
 )
 
 // Without store_qos0, messages at QoS 0 pass an action in memory. They go to its stored queue only
-// while the action is held up, as by a target that fails, and when it stops.
+// while the action is held up, whatever the cause, and when it stops.
 
 // spillEvery is how long such a message stays in memory while the action is held up, and
 // spillAtStop how long while a node of a cluster stops.
 const spillEvery, spillAtStop = time.Second, 20 * time.Millisecond
+
+// heldUpAfter is the lag at which an action is held up. It is more than spillEvery, because that
+// much lag comes from spilling itself.
+const heldUpAfter = 2 * spillEvery
 
 // errSpill ends a run whose workers may have messages that are only in memory. The next run stores
 // them, ahead of the newer ones.
@@ -25,25 +28,37 @@ var errSpill = errors.New("the action begins again, to store the messages that i
 // mustSpill reports whether the action stores its messages now. In a queue with a limit they would
 // take the places of messages that were acknowledged, so there they wait for the stop.
 func (r *runner) mustSpill() bool {
-	isHeldUp := r.status.failing.Load() != 0 || r.status.resting.Load() > 0
 	hasLimit := r.a.MaxQueued > 0 || r.a.MaxBytes > 0 || r.a.Refuse
-	return isHeldUp && !hasLimit && !r.isStage() || r.stopping.Err() != nil
+	return r.isHeldUp() && !hasLimit && !r.isStage() || r.stopping.Err() != nil
 }
 
-// noteHeldUp has spillWhileHeldUp look at the action.
-func (r *runner) noteHeldUp() {
+// isHeldUp reports whether the target fails, or messages wait behind an old one. An attempt that
+// takes long holds up nothing by itself.
+func (r *runner) isHeldUp() bool {
+	s := &r.status
+	waits := int64(waiting(&s.consumer)) + s.unstored.Load() - s.inAttempts.Load()
+	return s.failing.Load() != 0 || waits > 0 && s.lag() > heldUpAfter
+}
+
+// noteBusy has spillWhileHeldUp look at the action, which has messages.
+func (r *runner) noteBusy() {
 	select {
-	case r.heldUp <- struct{}{}:
+	case r.busy <- struct{}{}:
 	default:
 	}
 }
 
-// rest waits although the target does not fail.
-func (w *worker) rest(d time.Duration) {
-	w.r.status.resting.Add(1)
-	defer w.r.status.resting.Add(-1)
-	w.r.noteHeldUp()
-	clock.Sleep(w.ctx, d)
+// awaitGraceEnd returns when the last attempts of a run must end, or last has ended. A run that
+// only begins again lets them finish, or a slow target would get their messages twice.
+func (r *runner) awaitGraceEnd(action, last context.Context, cause error) {
+	if errors.Is(cause, errSpill) {
+		select {
+		case <-action.Done():
+		case <-r.stopping.Done():
+		case <-last.Done():
+		}
+	}
+	clock.Sleep(last, grace)
 }
 
 // spillWhileHeldUp works until ctx ends, or returns errSpill. hasJobs says that the run has begun
@@ -65,13 +80,14 @@ func (r *runner) spillWhileHeldUp(ctx context.Context, c *broker.Consumer, hasJo
 // awaitSpill waits until messages may have to be stored. It returns false when ctx has ended.
 func (r *runner) awaitSpill(ctx context.Context, c *broker.Consumer) bool {
 	var due <-chan time.Time
-	if c.IsSpilling() {
-		due = time.After(spillEvery)
+	busy := r.busy
+	if c.IsSpilling() || r.status.lag() > 0 {
+		due, busy = time.After(spillEvery), nil
 	}
 	for {
 		select {
-		case <-r.heldUp:
-			due = cmp.Or(due, time.After(spillEvery))
+		case <-busy:
+			due, busy = time.After(spillEvery), nil
 		case <-due:
 			return true
 		case <-r.stopping.Done():
@@ -84,10 +100,6 @@ func (r *runner) awaitSpill(ctx context.Context, c *broker.Consumer) bool {
 
 // BeforeStop stores the messages that wait in memory, if the node is one of a cluster. That hands
 // its queues over to other nodes before the flows are closed.
-//
-// TODO: A drain, a rebalance and a stop without a quorum still drop them. Store each message that
-// has waited for spillEvery, whatever the cause. That also covers a slow or hanging target, and
-// can replace heldUp and resting.
 func (s *Flows) BeforeStop(ctx context.Context) {
 	if !s.clustered {
 		return

@@ -92,7 +92,7 @@ type status struct {
 	// for each worker: when the broker has accepted its oldest message; 0: it has none
 	oldest      []atomic.Int64
 	failing     atomic.Uint64 // a bit for each worker whose last attempt has failed
-	resting     atomic.Int32  // So many workers are in worker.rest.
+	inAttempts  atomic.Int64  // So many messages are on their way to the target.
 	unstored    atomic.Int64  // messages that have left the mailbox, and are only in memory
 	resume      atomic.Pointer[time.Time]
 	cutBackfill atomic.Pointer[CutBackfill]
@@ -146,6 +146,16 @@ func (s *status) resumeOutage(o outage) {
 	default:
 		s.earlier = &o
 	}
+}
+
+// lag returns how long the oldest message of the workers has waited.
+func (s *status) lag() (longest time.Duration) {
+	for i := range s.oldest {
+		if at := s.oldest[i].Load(); at != 0 {
+			longest = max(longest, time.Since(clock.FromSteady(at)))
+		}
+	}
+	return longest
 }
 
 // carryOutageOver lets the next run, which begins at once, continue the present outage.
@@ -208,7 +218,6 @@ func (r *runner) fail(what string, cause error) {
 func (w *worker) failing(what string, cause error) {
 	w.r.status.failing.Or(1 << w.number)
 	w.r.fail(what, cause)
-	w.r.noteHeldUp()
 }
 
 // works notes that a worker fails no more. The action runs again when none does.
@@ -287,12 +296,7 @@ func (r *runner) report() ActionStatus {
 		Matched: s.matched.Load(), Passed: s.passed.Load(), Sent: s.sent.Load(),
 		Without: s.without.Load(), Retries: s.retries.Load(), Filtered: s.filtered.Load(),
 		Failed: make(map[string]int64), Dropped: make(map[string]int64),
-		CutBackfill: s.cutBackfill.Load(),
-	}
-	for i := range s.oldest {
-		if at := s.oldest[i].Load(); at != 0 {
-			a.Lag = max(a.Lag, time.Since(clock.FromSteady(at)).Seconds())
-		}
+		CutBackfill: s.cutBackfill.Load(), Lag: s.lag().Seconds(),
 	}
 	for i, name := range failureNames {
 		a.Failed[name] = s.failed[i].Load()

@@ -79,7 +79,7 @@ func (w *worker) run() {
 	defer w.releaseLargeSlot()
 	for w.take(); w.ctx.Err() == nil && w.awaitTenant(); w.take() {
 		if now := w.r.f.s.current.Load(); now.managed.Paused[w.r.f.name] || now.hasCrashed(w.r) {
-			w.rest(openRetry)
+			clock.Sleep(w.ctx, openRetry)
 			w.resumed = time.Now()
 			continue
 		}
@@ -117,6 +117,7 @@ func (w *worker) take() {
 			if at := w.accepted(all[0]); !at.IsZero() {
 				w.r.status.oldest[w.number].Store(clock.Steady(at).UnixNano())
 			}
+			w.r.noteBusy()
 			return
 		}
 	}
@@ -128,12 +129,8 @@ func (w *worker) gather() {
 	if !gathers || len(w.todo) == 0 {
 		return
 	}
-	switch wait := g.GatherTime(); {
-	case w.failures > 0:
-	case wait > 2*spillEvery:
-		w.rest(wait)
-	default:
-		clock.Sleep(w.ctx, wait)
+	if w.failures == 0 {
+		clock.Sleep(w.ctx, g.GatherTime())
 	}
 	w.jobs.Put(nil)
 	w.todo = append(w.todo, w.arrived()...)
