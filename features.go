@@ -8,6 +8,7 @@ import (
 	"github.com/uniomq/unio/internal/access/acl"
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/access/auth/guard"
+	"github.com/uniomq/unio/internal/access/removal"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/aclrefresh"
 	"github.com/uniomq/unio/internal/admin/api"
@@ -82,6 +83,7 @@ type services struct {
 	values       *sharded.Values
 	budgets      *metering.Accounts
 	bans         *guard.List
+	remover      *removal.Remover
 	retired      *retired.Keeper  // set by its feature
 	flows        *flow.Flows      // set by its feature, like the next two
 	catalog      *catalog.Catalog // has the definitions of streams and queues
@@ -292,6 +294,9 @@ func delayedFeature(v *services) feature {
 			return v.bans.Find(auth.Login{Tenant: tenant, Client: id, User: user}) != nil
 		},
 	})
+	if v.remover != nil {
+		v.remover.CancelDelayed = f.CancelOfUsers
+	}
 	return feature{
 		Part:           f,
 		routes:         f.Routes,

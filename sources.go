@@ -13,6 +13,7 @@ import (
 	"github.com/uniomq/unio/internal/access"
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/access/dynsec"
+	"github.com/uniomq/unio/internal/access/removal"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/lib/limits/resources"
@@ -44,6 +45,7 @@ func (s *Server) sources() api.Sources {
 		Read: s.readConfig, Reload: s.reloadConfig,
 		Pending: s.notInForce, Incidents: s.incidents,
 		Unserved: &s.unserved, Problems: s.problems,
+		Remover: s.remover,
 		Console: s.console, Export: s.export, ProblemsWatched: s.features.watchesProblems,
 		EventLog: s.eventLog, TenantCreated: s.tenants.Created,
 		ImpactOfReload: s.learning.ImpactOfReload,
@@ -105,6 +107,35 @@ func (s *Server) changeUsers(file string, change func(*auth.Editor) error) error
 		}
 		return err
 	})
+}
+
+// withoutLogin implements removal.Options.WithoutLogin.
+func (s *Server) withoutLogin(ctx context.Context, u removal.Users) (_ removal.Users, err error) {
+	if u.Tenant != "" {
+		u.Names, err = s.tenants.WithoutLogin(ctx, u.Tenant, u.Names)
+	} else {
+		u.Names, err = s.console.WithoutLogin(ctx, s.inForce.Load(), u.Names)
+	}
+	return u, err
+}
+
+// endDeletedClients ends what the users have left behind that a client has deleted from dynamic
+// security. The admin API does that for an operator.
+func (s *Server) endDeletedClients(by *broker.Client, usernames []string) {
+	end := func() {
+		ended := s.remover.End(context.Background(), removal.Users{Names: usernames})
+		if ended.Incomplete != "" {
+			s.log.Warn(fmt.Sprintf("Sessions of the deleted users %q may be left, which 'unio user "+
+				"remove' ends: %s.", usernames, ended.Incomplete))
+		}
+	}
+	switch {
+	case by.Trusted:
+	case slices.Contains(usernames, by.Username): // Its connection ends only after this call.
+		go end()
+	default:
+		end()
+	}
 }
 
 func (s *Server) readConfig() (*config.Config, error) {

@@ -65,6 +65,7 @@ import (
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/access/control"
 	"github.com/uniomq/unio/internal/access/learn"
+	"github.com/uniomq/unio/internal/access/removal"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/api"
@@ -165,6 +166,7 @@ type Server struct {
 	access     *access.Access
 	review     *access.Review
 	console    *access.Console
+	remover    *removal.Remover
 	deviceIDs  *newdevice.ClientIDs
 	learning   *learnapi.Feature
 	brokerPart *brokerpart.Part
@@ -281,10 +283,14 @@ func (s *Server) make() {
 		Rules: s.access.Authorizer,
 	})
 	values, keys := sharded.New(b, s.nodes), &keyring.Ring{Cluster: s.cluster}
+	s.remover = removal.New(removal.Options{
+		Broker: b, Nodes: s.nodes, Values: values, WithoutLogin: s.withoutLogin,
+	})
+	s.access.OnDeletedClients(s.endDeletedClients)
 	s.tenants = tenant.New(tenant.Options{
 		Log: log, Broker: b, Authorizer: s.access.Judge(), Gate: s.access.Gate,
 		Nodes: s.nodes, Disown: s.admin.DeleteTenant,
-		Values: values,
+		Values: values, Remover: s.remover,
 	})
 	s.access.Tenants = s.tenants
 	devices := things.New(things.Options{
@@ -304,6 +310,7 @@ func (s *Server) make() {
 		ownsProcess: func() bool { return s.OwnsProcess }, nodes: s.nodes,
 		values: values, bans: s.access.Imposed, learning: s.learning, network: s.machine.Network,
 		crashes:        s.crashes,
+		remover:        s.remover,
 		tpmFailures:    s.tpmFailures,
 		checker:        s.learning.Trying(s.access.Judge()),
 		latestProblems: func() []api.Finding { return s.operations.LatestProblems() },

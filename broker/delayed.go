@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/delay"
+	"github.com/uniomq/unio/broker/internal/mount"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -179,6 +180,15 @@ func (s Delays) Read(m *store.Message) (*Delayed, error) {
 	// Accepted is rounded down, and the message must not be early.
 	d.Due = time.UnixMilli(began + 1 + 1000*header.Seconds)
 	return d, nil
+}
+
+// User returns the username of the client that has published the message, with its tenant. Both are
+// empty if the program has published it.
+func (d *Delayed) User() (tenant, name string) {
+	if !d.fromClient {
+		return "", ""
+	}
+	return mount.PublishingTenant(&d.Message), d.Message.Username
 }
 
 // AcceptDue asks the Authorizer again about a message that is due. It returns the message for a

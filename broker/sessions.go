@@ -351,16 +351,45 @@ func (s Session) Remove(ctx context.Context, cause error) error {
 		return err
 	}
 	defer s.b.sessions.Release(s.sub)
-	if c := s.sub.conn.Load(); c != nil {
-		c.Close(administrative(cause))
-		if err := c.awaitGone(ctx); err != nil {
-			return err
-		}
-		s.b.sessions.leave(s.sub, c)
+	if err := s.closeConnection(ctx, cause); err != nil || s.sub.state.HasEnded() {
+		return err
 	}
-	if !s.sub.state.HasEnded() {
-		s.b.sessions.removeSession(s.sub, nil)
+	s.b.sessions.removeSession(s.sub, nil)
+	return nil
+}
+
+// Revoke is Remove for the session of a user who no longer exists. A will that is still delayed is
+// dropped. The error is ErrNoSession unless the session still has one of the usernames.
+func (s Session) Revoke(ctx context.Context, usernames []string, cause error) error {
+	if err := s.hold(); err != nil {
+		return err
 	}
+	defer s.b.sessions.Release(s.sub)
+	if name, _ := s.Username(); !slices.Contains(usernames, name) {
+		return ErrNoSession
+	}
+	if err := s.closeConnection(ctx, cause); err != nil || s.sub.state.HasEnded() {
+		return err
+	}
+	if away := s.sub.away.Load(); away != nil && away.will != nil {
+		s.b.lose(away.will.client.tenantKey(), DropUnauthorized, away.will.Message.Topic)
+		away.will = nil
+	}
+	s.b.sessions.removeSession(s.sub, nil)
+	return nil
+}
+
+// closeConnection ends the connection, if there is one. The caller holds the session.
+func (s Session) closeConnection(ctx context.Context, cause error) error {
+	c := s.sub.conn.Load()
+	if c == nil {
+		return nil
+	}
+	c.Close(administrative(cause))
+	if err := c.awaitGone(ctx); err != nil {
+		return err
+	}
+	s.b.sessions.leave(s.sub, c)
 	return nil
 }
 

@@ -30,6 +30,8 @@ type dynamicSecurity struct {
 	broker *broker.Broker
 	shared files.Shared
 	dry    bool // only check the files
+	// deleted is dynsec.Options.Deleted.
+	deleted func(by *broker.Client, usernames []string)
 
 	// listeners holds a map that is never changed after it was stored.
 	listeners atomic.Pointer[map[string]*dynsec.Security]
@@ -173,7 +175,7 @@ func (s *security) openDynsec(o *opener, from config.DynamicSecurity) (*dynsec.S
 		}
 	}
 	if d := o.dynamic; d != nil {
-		options.Changed, options.Disconnect = d.changed, d.disconnect
+		options.Changed, options.Disconnect, options.Deleted = d.changed, d.disconnect, d.deleted
 		options.Clients = func() []*broker.Client { return d.clients(sec) }
 	}
 	sec, warnings, err := dynsec.Open(options)
@@ -266,6 +268,11 @@ func (b *dynsecBackend) Foresee(c *broker.Client) (auth.Answer, bool) {
 // Valid implements auth.Validator.
 func (b *dynsecBackend) Valid(c *broker.Client, proof any) bool {
 	return b.s.Valid(c, proof)
+}
+
+// OnDeletedClients sets dynsec.Options.Deleted. It must be called before the start.
+func (a *Access) OnDeletedClients(fn func(by *broker.Client, usernames []string)) {
+	a.dynamic.deleted = fn
 }
 
 // Dynamic returns the current dynamic security of each listener. The value is nil for a listener

@@ -85,6 +85,18 @@ func (c *Console) FindUser(ctx context.Context, cfg *config.Config, name string)
 	return found
 }
 
+// WithoutLogin returns those of some usernames that FindUser finds nowhere, once this node has the
+// changes that its cluster has made so far.
+func (c *Console) WithoutLogin(
+	ctx context.Context, cfg *config.Config, names []string,
+) ([]string, error) {
+	if err := c.document.CatchUp(); err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(slices.Clone(names),
+		func(name string) bool { return len(c.FindUser(ctx, cfg, name).Places) > 0 }), nil
+}
+
 // note adds what a place has said, unless another listener's copy of it has said the same.
 func (p *UserPlaces) note(place UserPlace, exists bool, err error) {
 	switch {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/access/removal"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/lib/format"
@@ -57,7 +58,8 @@ func (ts *Tenants) userRoutes(a *admin.API) {
 		"Add a user, or change the password. Clients with the old one are disconnected", 0)),
 		ts.putUser)
 	admin.Add(a, accounts.WriteAccess, admin.ForTenants(operation(http.MethodDelete, one,
-		"delete-tenant-user", "Delete a user, and disconnect the clients", 0)), ts.deleteUser)
+		"delete-tenant-user", "Delete a user, and end its sessions and delayed messages", 0)),
+		ts.deleteUser)
 }
 
 func (ts *Tenants) listUsers(
@@ -105,9 +107,44 @@ func (ts *Tenants) putUser(ctx context.Context, in *passwordChange) (*struct{}, 
 	return nil, Problem(ts.setUser(ctx, in.Name, in.User, hash.String()))
 }
 
-func (ts *Tenants) deleteUser(ctx context.Context, in *NamedUser) (*struct{}, error) {
+// deleteUser also ends what is left of a user that is gone already.
+func (ts *Tenants) deleteUser(
+	ctx context.Context, in *NamedUser,
+) (*struct{ Body removal.Ended }, error) {
 	if err := in.check(ctx); err != nil {
 		return nil, err
 	}
-	return nil, Problem(ts.setUser(ctx, in.Name, in.User, ""))
+	user, isUnknown := removal.Users{Tenant: in.Name, Names: []string{in.User}}, false
+	ended, err := ts.opts.Remover.Remove(ctx, user, func() error {
+		err := ts.setUser(ctx, in.Name, in.User, "")
+		isUnknown = errors.Is(err, errNoUser)
+		if isUnknown {
+			return nil
+		}
+		return err
+	})
+	if err == nil && isUnknown && ended.IsEmpty() {
+		err = errNoUser
+	}
+	if ended.Incomplete != "" && admin.TenantOf(ctx) != "" { // The cause may name nodes.
+		ended.Incomplete = "the broker has not reached all sessions"
+	}
+	return &struct{ Body removal.Ended }{ended}, Problem(err)
+}
+
+// WithoutLogin returns those of some usernames that a tenant does not have. This node then admits
+// none of their clients by an earlier password.
+func (ts *Tenants) WithoutLogin(
+	ctx context.Context, tenant string, names []string,
+) (missing []string, _ error) {
+	for _, name := range names {
+		stored, err := ts.opts.Values.Get(ctx, format.TenantUserTable, userKey(tenant, name))
+		if err != nil {
+			return nil, err
+		}
+		if stored == nil {
+			missing = append(missing, name)
+		}
+	}
+	return missing, ts.reloadIfHeld(ctx, tenant)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/access/removal"
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/cluster/sharded"
 	"github.com/uniomq/unio/internal/lib/clock"
@@ -52,6 +53,8 @@ type Options struct {
 	// Disown deletes the operators and API keys of the tenant with this name. They are not in the
 	// store, so they may be left from a tenant that a restore has removed.
 	Disown func(name string) error
+	// Remover ends what a deleted user has left behind.
+	Remover *removal.Remover
 }
 
 // Tenants is the part of a server that manages the tenants.

@@ -221,6 +221,7 @@ func (r *request) deleteClient(v *value) (any, string) {
 	r.content.deleteClient(c)
 	r.touch()
 	r.kick(name)
+	r.deleted = append(r.deleted, name)
 	r.log("deleteClient", "username", name)
 	return nil, ""
 }

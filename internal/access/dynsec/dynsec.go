@@ -42,6 +42,9 @@ type Options struct {
 	// disconnects one of them.
 	Clients    func() []*broker.Client
 	Disconnect func(c *broker.Client, cause error)
+	// Deleted, if it is set, is called on the node that has got a request which has deleted some
+	// clients, after their connections are closed. It may wait.
+	Deleted func(by *broker.Client, usernames []string)
 
 	// Shared has the file if all machines of a cluster share it; nil: they do not. See shared.go.
 	Shared files.Shared

@@ -109,6 +109,7 @@ type request struct {
 	// included.
 	kicked    map[string]bool
 	anonymous bool
+	deleted   []string // These usernames no longer exist.
 
 	connected map[string][]addressJSON // the connections of each user name
 
@@ -321,6 +322,9 @@ func (r *request) disconnect() error {
 		default:
 			r.options.Disconnect(c, mqtt.AdministrativeAction)
 		}
+	}
+	if len(r.deleted) > 0 && !r.foreign && r.options.Deleted != nil {
+		r.options.Deleted(r.client, r.deleted)
 	}
 	return own
 }

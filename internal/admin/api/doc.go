@@ -23,6 +23,7 @@ import (
 	"github.com/uniomq/unio/internal/access"
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/access/explain"
+	"github.com/uniomq/unio/internal/access/removal"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/bulk"
 	"github.com/uniomq/unio/internal/admin/direct"
@@ -62,6 +63,7 @@ type Sources struct {
 	Traces   *trace.Traces
 	Access   *access.Access
 	Console  *access.Console
+	Remover  *removal.Remover
 	// ImpactOfReload returns the recorded requests that a configuration would deny, or nil.
 	ImpactOfReload func(context.Context, *config.Config) (*RulesImpact, error)
 	Cluster        Cluster

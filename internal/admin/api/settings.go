@@ -12,6 +12,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/access/removal"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 )
@@ -222,10 +223,12 @@ type SecurityResponse struct {
 type securityAnswer struct {
 	Body struct {
 		Responses []SecurityResponse `json:"responses"`
+		Ended     *removal.Ended     `json:"ended,omitempty" doc:"what has ended with the clients of deleteClient"`
 	}
 }
 
 func (s settings) command(ctx context.Context, in *securityCommands) (*securityAnswer, error) {
+	var deleted removal.Users
 	for _, c := range in.Body.Commands {
 		name, _ := c["command"].(string)
 		admin.Note(ctx, slog.String("command", name))
@@ -234,8 +237,22 @@ func (s settings) command(ctx context.Context, in *securityCommands) (*securityA
 				admin.Note(ctx, slog.String(of, target))
 			}
 		}
+		if user, ok := c["username"].(string); ok && strings.EqualFold(name, "deleteClient") {
+			deleted.Names = append(deleted.Names, user)
+		}
 	}
-	return s.ask(ctx, in.Body)
+	if len(deleted.Names) == 0 {
+		return s.ask(ctx, in.Body)
+	}
+	var answer *securityAnswer
+	ended, err := s.Remover.Remove(ctx, deleted, func() (err error) {
+		answer, err = s.ask(ctx, in.Body)
+		return err
+	})
+	if err == nil {
+		answer.Body.Ended = &ended
+	}
+	return answer, err
 }
 
 // ask sends a request to dynamic security, as a client that may do everything.

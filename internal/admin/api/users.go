@@ -83,7 +83,7 @@ func (s *Sources) mountUsers(a *admin.API) {
 			return nil, s.setUser(ctx, a, in)
 		})
 	admin.Add(a, accounts.WriteAccess, admin.Describe(http.MethodDelete, path, "delete-user", tag,
-		"Delete a user from a password file, and disconnect the clients"), s.deleteUser)
+		"Delete a user from a password file, and end its sessions and delayed messages"), s.deleteUser)
 	admin.Add(a, accounts.ReadAccess, admin.Describe(http.MethodGet, path+"/places", "find-user",
 		tag, "Ask the console, the files and the backends which of them have a username"),
 		func(ctx context.Context, in *userName) (*userPlaces, error) {
@@ -175,32 +175,6 @@ func (s *Sources) checkConsoleUser(ctx context.Context, name string) error {
 		}
 	}
 	return nil
-}
-
-// deleteUser also deletes what the console has for the name of a file's user. Its rules as a device
-// would otherwise stay, and an older password would be valid again.
-func (s *Sources) deleteUser(ctx context.Context, in *fileUserName) (*struct{}, error) {
-	admin.Note(ctx, slog.String("file", in.File), slog.String("user", in.Name))
-	unknown := admin.NotFound("unknown_user", "the file has no such user")
-	if in.File != access.ConsoleFile {
-		err := s.ChangeUsers(in.File, func(e *auth.Editor) error {
-			if !e.Delete(in.Name) {
-				return unknown
-			}
-			return nil
-		})
-		if err != nil {
-			return nil, userProblem(err)
-		}
-	}
-	err := s.Console.RemoveUser(in.Name)
-	switch {
-	case !errors.Is(err, access.ErrNoUser):
-		return nil, userProblem(err)
-	case in.File == access.ConsoleFile:
-		return nil, unknown
-	}
-	return nil, nil
 }
 
 // userProblem says why a password file cannot be read or changed.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/uniomq/unio/internal/access/removal"
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/ask"
 	"github.com/uniomq/unio/internal/cli/exit"
@@ -228,12 +229,11 @@ func (t *target) setTenantUser() *cobra.Command {
 
 func (t *target) deleteTenantUsers() *cobra.Command {
 	return &cobra.Command{
-		Use: "delete TENANT USER...", Short: "Delete users, and disconnect their clients",
+		Use: "delete TENANT USER...", Short: "Delete users, with their sessions and delayed messages",
 		Args: cobra.MinimumNArgs(2),
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			return t.each(cmd, args[1:], "deleted", func(user string) error {
-				path := userPath(args[0], user)
-				return c.Do(cmd.Context(), http.MethodDelete, path, nil, nil, nil)
+			return t.eachEnding(cmd, args[1:], "deleted", func(user string, e *removal.Ended) error {
+				return c.Do(cmd.Context(), http.MethodDelete, userPath(args[0], user), nil, nil, e)
 			})
 		}),
 	}

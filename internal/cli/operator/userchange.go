@@ -16,6 +16,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access"
 	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/access/removal"
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/ask"
 	"github.com/uniomq/unio/internal/cli/exit"
@@ -24,11 +25,13 @@ import (
 // removeUserCommand returns the command "unio user remove".
 func removeUserCommand(t *target) *cobra.Command {
 	return &cobra.Command{
-		Use: "remove NAME", Short: "Delete a login, and disconnect its clients",
+		Use: "remove NAME", Short: "Delete a login, with its sessions and delayed messages",
 		Long: `Remove deletes the user NAME from the console, the password files and dynamic security,
-wherever it is, and disconnects its clients. An added device also loses its lines in the rules.
+wherever it is. It ends the user's sessions with their queued messages and delayed wills, and
+cancels its delayed messages. An added device also loses its lines in the rules. Retained
+messages and streams stay.
 
-Its stored sessions stay until they expire. 'unio kick --user NAME --remove' deletes them.`,
+For a user that you have deleted from a file yourself, it ends what is left.`,
 		Example: "  unio user remove kitchen",
 		PreRunE: expectName,
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
@@ -67,6 +70,8 @@ type userChange struct {
 	cmd    *cobra.Command
 	client *client.Client
 	name   string
+	// ended is what the last request has ended with the user.
+	ended removal.Ended
 }
 
 func (u *userChange) remove() error {
@@ -74,15 +79,32 @@ func (u *userChange) remove() error {
 	if err != nil {
 		return err
 	}
-	if len(found.Places) == 0 && found.Device { // Its lines have outlived its login.
-		console := access.UserPlace{Backend: auth.PasswordFileName, File: access.ConsoleFile}
-		found.Places = append(found.Places, console)
-	}
 	inFile := func(file string) error {
 		query := url.Values{"file": {file}, "name": {u.name}}
-		return u.client.Do(u.cmd.Context(), http.MethodDelete, "/users", query, nil, nil)
+		return u.client.Do(u.cmd.Context(), http.MethodDelete, "/users", query, nil, &u.ended)
+	}
+	// The lines of a device, and the sessions of any user, may have outlived the login.
+	switch {
+	case len(found.Places) > 0:
+	case found.Device:
+		console := access.UserPlace{Backend: auth.PasswordFileName, File: access.ConsoleFile}
+		found.Places = append(found.Places, console)
+	case len(found.Failed) == 0 && inFile(access.ConsoleFile) == nil:
+		return u.reportEnded(u.cmd, &outcome{ID: u.name, Result: "has no login"}, u.ended)
 	}
 	return u.apply(found, "removed from", inFile, map[string]any{"command": "deleteClient"})
+}
+
+// reportEnded reports an outcome with what has ended. It fails if some of that may be left.
+func (t *target) reportEnded(cmd *cobra.Command, o *outcome, ended removal.Ended) error {
+	if ended.Sessions+ended.Delayed > 0 {
+		o.Ended = &ended
+	}
+	if err := t.report(cmd, o); err != nil || ended.Incomplete == "" {
+		return err
+	}
+	return fmt.Errorf("sessions or delayed messages of %q may be left: %s. Repeat the command", o.ID,
+		printable(ended.Incomplete))
 }
 
 func (u *userChange) setPassword() error {
@@ -122,6 +144,7 @@ func (u *userChange) apply(
 	isDynamicDone := false
 	for _, place := range found.Places {
 		var err error
+		u.ended = removal.Ended{}
 		switch {
 		case place.Backend == auth.PasswordFileName:
 			err = inFile(place.File)
@@ -133,7 +156,8 @@ func (u *userChange) apply(
 				"that, and then 'unio reload' disconnects its clients", place, u.name)
 		}
 		if err == nil {
-			err = u.report(u.cmd, &outcome{ID: u.name, Result: done + " " + place.String()})
+			o := &outcome{ID: u.name, Result: done + " " + place.String()}
+			err = u.reportEnded(u.cmd, o, u.ended)
 		}
 		failures = errors.Join(failures, err)
 	}
@@ -146,7 +170,10 @@ func (u *userChange) apply(
 // runDynamic runs a command of dynamic security about the user.
 func (u *userChange) runDynamic(command map[string]any) error {
 	command["username"] = u.name
-	var answer struct{ Responses []struct{ Error string } }
+	answer := struct {
+		Responses []struct{ Error string }
+		Ended     *removal.Ended
+	}{Ended: &u.ended}
 	err := u.client.Do(u.cmd.Context(), http.MethodPost, "/dynamic-security", nil,
 		map[string]any{"commands": []any{command}}, &answer)
 	if err == nil && len(answer.Responses) > 0 && answer.Responses[0].Error != "" {

@@ -17,6 +17,7 @@ const (
 	forbiddenDelivery history.Rule = "forbidden-delivery"
 	allowedNotServed  history.Rule = "allowed-not-served"
 	displaced         history.Rule = "displaced"
+	inheritedSession  history.Rule = "inherited-session"
 )
 
 // loginCase is what a violation of the logins is about. Each field may be nil.
@@ -54,6 +55,7 @@ func (m *model) checkLogins() {
 	for _, v := range m.Logins.Visits {
 		k.checkVisit(v)
 		k.checkDisplacement(v)
+		k.checkSuccession(v)
 		for _, u := range v.Uses {
 			k.checkUse(v, u)
 		}
@@ -176,7 +178,7 @@ func (k *loginCheck) checkDisplacement(v *history.Visit) {
 		case !hasOwnID(other) && other.Sent <= v.Ended:
 			rival = other
 		case other.Persistent && other.Accepted() && other.Answered < v.Sent:
-			if !k.racesDevice(other) {
+			if !k.racesDevice(other) && !k.mayHaveEndedSession(other, v) {
 				stored = other
 			}
 		}
@@ -196,6 +198,41 @@ func (k *loginCheck) checkDisplacement(v *history.Visit) {
 	case v.Reason == mqtt.SessionTakenOver && rival != nil:
 		k.object(displaced, v.Ended, loginCase{visit: v, rival: rival},
 			"the connection of %s was closed as taken over", v.User)
+	}
+}
+
+// mayHaveEndedSession reports whether the user of a visit may have been removed with its sessions
+// before a later visit had its answer.
+func (k *loginCheck) mayHaveEndedSession(earlier, later *history.Visit) bool {
+	return slices.ContainsFunc(k.Logins.Changes, func(c *history.Change) bool {
+		return c.EndsSessions && c.User == earlier.User && earlier.Sent <= c.Done &&
+			c.Requested <= min(later.Answered, later.Ended)
+	})
+}
+
+// checkSuccession asks that the first visit after a removal of its user finds no session.
+func (k *loginCheck) checkSuccession(v *history.Visit) {
+	if !v.Accepted() || !v.Persistent {
+		return
+	}
+	for _, c := range k.Logins.Changes {
+		if !c.EndsSessions || c.User != v.User || c.Done >= v.Sent {
+			continue
+		}
+		// A CONNECT without an answer may take effect long after its client has given up.
+		mayHaveNewSession := func(other *history.Visit) bool {
+			return other != v && other.ID == v.ID && other.Sent <= v.Answered &&
+				!other.Code.Failed() && other.Answered > c.Done &&
+				k.calmAfter(0, other.Ended) > c.Done
+		}
+		if slices.ContainsFunc(k.Logins.Visits, mayHaveNewSession) {
+			continue
+		}
+		k.count("a successor that must begin without a session")
+		if v.SessionPresent {
+			k.object(inheritedSession, v.Answered, loginCase{visit: v},
+				"%s has got the session of the user that was removed", v.User)
+		}
 	}
 }
 

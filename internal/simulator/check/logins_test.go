@@ -49,6 +49,17 @@ func (s *loginScene) intrude(at time.Duration) {
 	s.visit(plan.Login{ID: "ann", User: "plug", Device: true}, at, at+time.Second)
 }
 
+// succeed removes ann, who has a stored session, and lets a new user with that name log in.
+func (s *loginScene) succeed(at time.Duration, isByAPI bool) *history.Visit {
+	s.ann.Persistent = true
+	s.change(passwordOf("ann"), 0, at)
+	s.Logins.Changes[len(s.Logins.Changes)-1].EndsSessions = isByAPI
+	s.change(passwordOf("ann"), 2, at+time.Second)
+	v := s.visit(*s.ann.Login, at+2*time.Second, at+3*time.Second)
+	v.Password = 2
+	return v
+}
+
 func (s *loginScene) disturb(a plan.Action, from, to time.Duration) {
 	s.Disturbances = append(s.Disturbances, &history.Disturbance{
 		Step: plan.Step{Do: a}, Period: history.Period{From: from, To: to}, Sites: []int{0},
@@ -149,6 +160,13 @@ func TestEachFaultOfLoginsAndReloadsIsFound(t *testing.T) {
 			s.ann.Persistent = true
 			s.intrude(late)
 		}, "displaced"},
+		"a successor with the old session": {
+			func(s *loginScene) { s.succeed(late, true).SessionPresent = true }, "inherited-session",
+		},
+		"a successor without it": {func(s *loginScene) { s.succeed(late, true) }, ""},
+		"a session that a reload has ended": {
+			func(s *loginScene) { s.succeed(late, false) }, "displaced",
+		},
 		"a device that takes a free id": {func(s *loginScene) { s.intrude(late) }, ""},
 		"a stream that a reload empties": {
 			func(s *loginScene) { s.Logins.Streams[plan.ChangingStream] = nil }, "lost-by-reload",

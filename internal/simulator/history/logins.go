@@ -23,6 +23,8 @@ type Change struct {
 	// Value is 0 if the setting is removed, and else a number that no other change has.
 	Value int
 	How   string // It is for the story.
+	// EndsSessions says that it removes a user through the API, and not by a reload.
+	EndsSessions bool
 	// Done is when the operator had seen the change succeed, or Never.
 	Requested, Done time.Duration
 }

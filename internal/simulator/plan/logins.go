@@ -14,8 +14,11 @@ type Login struct {
 	ID   string `json:"id"` // An added device may have that of another user.
 	User string `json:"user"`
 	// Device says that the user exists only once a Change has added it as a device, which may use
-	// the FirstLoginTopic alone. All other users are in the password file from the beginning.
-	Device     bool `json:"device,omitempty"`
+	// the FirstLoginTopic alone. Other users are in the password file from the beginning.
+	Device bool `json:"device,omitempty"`
+	// InConsole says that it exists only once a Change has added it to the console. A plan with
+	// such a user has no password file.
+	InConsole  bool `json:"in_console,omitempty"`
 	Persistent bool `json:"persistent,omitempty"`
 	QoS        byte `json:"qos,omitempty"` // It is that of the subscriptions.
 }
@@ -88,6 +91,11 @@ func (p *Plan) IsDevice(user string) bool {
 	return slices.ContainsFunc(p.Logins, func(l Login) bool { return l.User == user && l.Device })
 }
 
+// HasConsoleUsers reports whether the console has all users, instead of a password file.
+func (p *Plan) HasConsoleUsers() bool {
+	return slices.ContainsFunc(p.Logins, func(l Login) bool { return l.InConsole })
+}
+
 func (p *Plan) hasUser(user string) bool {
 	return slices.ContainsFunc(p.Logins, func(l Login) bool { return l.User == user })
 }
@@ -119,7 +127,27 @@ func (g *generator) drawLogins() {
 	if g.oneIn(2) {
 		g.drawFilterChanges()
 	}
+	if g.Seed%4 == 0 {
+		g.moveUsersToConsole()
+	}
 	slices.SortStableFunc(g.LoginChanges, byTime)
+}
+
+// moveUsersToConsole also removes all users halfway, the last one too, and later adds them again.
+func (g *generator) moveUsersToConsole() {
+	for i := range g.Logins {
+		l := &g.Logins[i]
+		l.InConsole = !l.Device
+		if l.ID != l.User {
+			continue
+		}
+		s, length := Setting{Kind: Password, User: l.User}, Duration(g.length())
+		if l.InConsole {
+			g.LoginChanges = append(g.LoginChanges, Change{Setting: s})
+		}
+		g.LoginChanges = append(g.LoginChanges,
+			Change{At: length / 2, Setting: s, Removes: true}, Change{At: length * 7 / 8, Setting: s})
+	}
 }
 
 // drawDevice adds a device, with a second client that has the id of another user.
@@ -191,6 +219,8 @@ func (p *Plan) validateLogins() error {
 			return fmt.Errorf("login %s: expected an id, a user, and a qos up to 1", line(l))
 		case l.Device != p.IsDevice(l.User):
 			return fmt.Errorf("login %s: expected a device, like others of its user", line(l))
+		case l.InConsole != (p.HasConsoleUsers() && !l.Device):
+			return fmt.Errorf("login %s: expected all but devices in the console, or none", line(l))
 		case slices.ContainsFunc(p.Logins[:i], isSame):
 			return fmt.Errorf("login %s: expected an id of its own", line(l))
 		case l.Device && l.Persistent && l.ID != l.User:

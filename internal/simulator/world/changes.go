@@ -71,7 +71,7 @@ func (w *world) makeChange(planned plan.Change) (err error) {
 	c := w.beginChange(planned)
 	attempts := 0
 	ask := func(request func(*adminClient, *history.Change) error) error {
-		c.How = "through the API"
+		c.How, c.EndsSessions = "through the API", c.Kind == plan.Password && c.Value == 0
 		return w.insist(0, planned.Node, func(api *adminClient) error {
 			attempts++
 			return request(api, c)
@@ -83,8 +83,8 @@ func (w *world) makeChange(planned plan.Change) (err error) {
 		err = w.reloadSite(0)
 	case c.InConsole:
 		err = ask(changeConsoleRules)
-	case c.Kind == plan.Password && w.plan.IsDevice(c.User):
-		err = ask(changeDevice)
+	case c.Kind == plan.Password && (w.plan.IsDevice(c.User) || w.plan.HasConsoleUsers()):
+		err = ask(changeConsoleUser)
 	case c.Kind == plan.Password && planned.ByAPI:
 		w.keepCopy(editOf(c))
 		err = ask(changeFileUser)
@@ -157,7 +157,7 @@ func (w *world) complainIfCalm(requested time.Duration, err error) {
 	}
 }
 
-func changeDevice(api *adminClient, c *history.Change) error {
+func changeConsoleUser(api *adminClient, c *history.Change) error {
 	return changeUser(api, c, consoleFile)
 }
 
@@ -181,7 +181,11 @@ func changeUser(api *adminClient, c *history.Change, file string) error {
 		return set(passwordOf(c).text)
 	}
 	query := url.Values{"file": {file}, "name": {c.User}}
-	err := api.call(http.MethodDelete, "/users?"+query.Encode(), nil, nil)
+	var ended struct{ Incomplete string }
+	err := api.call(http.MethodDelete, "/users?"+query.Encode(), nil, &ended)
+	if ended.Incomplete != "" {
+		return errors.New(ended.Incomplete)
+	}
 	if hasStatus(err, http.StatusNotFound) {
 		// An earlier attempt may have removed the user, or the node may not have heard of it yet.
 		// Only a removal that succeeds is certain, so the next attempt gets a user to remove.

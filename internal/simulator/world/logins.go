@@ -97,7 +97,7 @@ func (l *login) between(least, most time.Duration) time.Duration {
 // pause waits between two visits, and reports whether another one is to follow.
 func (l *login) pause() bool {
 	longest := 4 * time.Second
-	if l.Device {
+	if l.Device || l.InConsole {
 		longest = 20 * time.Second // Each of its visits costs an Argon2 hash.
 	}
 	select {

@@ -29,13 +29,13 @@ type settings struct {
 	firstFiles, files map[string]string
 }
 
-// setUpLogins gives each user that is no device a password.
+// setUpLogins gives each user of the password file a password.
 func (w *world) setUpLogins() {
 	s := &w.settings
 	s.values, s.given = make(map[plan.Setting]int), make(map[string][]password)
 	s.files = map[string]string{rulesFile: rules}
 	for _, l := range w.plan.Logins {
-		if l.Device || s.given[l.User] != nil {
+		if l.Device || l.InConsole || s.given[l.User] != nil {
 			continue
 		}
 		c := w.beginChange(plan.Change{Setting: plan.Setting{Kind: plan.Password, User: l.User}})
@@ -113,7 +113,9 @@ func (n *node) addLoginLines(l *lines, dir string) {
 	if !n.hasLogins() {
 		return
 	}
-	l.add("password_file %s", filepath.Join(dir, passwordFile))
+	if !n.world.plan.HasConsoleUsers() {
+		l.add("password_file %s", filepath.Join(dir, passwordFile))
+	}
 	if !n.world.plan.Setup.Tenants { // Otherwise the configuration has the line.
 		l.add("rules_file %s", filepath.Join(dir, rulesFile))
 	}

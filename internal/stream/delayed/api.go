@@ -142,7 +142,7 @@ func (m *Messages) cancelDelayed(ctx context.Context, in *delayedID) (*struct{},
 	missing := admin.NotFound("no_such_message",
 		"no delayed message with this id waits: it may have been published or cancelled")
 	ordinal, accepted, ok := parsePair(in.ID)
-	if !ok || !m.settings.Load().On {
+	if !ok || accepted == 0 || !m.settings.Load().On {
 		return nil, missing
 	}
 	count, err := ask(ctx, m.askCancel, cancelRequest{admin.TenantOf(ctx), ordinal, accepted})

@@ -37,10 +37,9 @@ type listAnswer struct {
 	Last position
 }
 
-// cancelRequest removes one message, or all of a tenant. The answer is their number.
+// cancelRequest removes one message. The answer is 1 if it has, and otherwise 0.
 type cancelRequest struct {
-	Tenant string // If it is not empty, the message must be one of this tenant.
-	// Ordinal is 0 for all messages of Tenant.
+	Tenant  string // If it is not empty, the message must be one of this tenant.
 	Ordinal uint64
 	// Accepted tells the message from one that had its ordinal before a restore.
 	Accepted int64
@@ -109,14 +108,28 @@ func list(ctx context.Context, s *schedule, r listRequest) (answer listAnswer, _
 	return answer, err
 }
 
-func cancel(ctx context.Context, s *schedule, r cancelRequest) (count int, _ error) {
+func cancel(ctx context.Context, s *schedule, r cancelRequest) (int, error) {
+	return s.cancel(ctx, r.Accepted, func(t *table) []*entry {
+		if e := t.byOrdinal[r.Ordinal]; e != nil && (r.Tenant == "" || e.tenant == r.Tenant) {
+			return []*entry{e}
+		}
+		return nil
+	})
+}
+
+// cancel removes the messages that find returns. Unless accepted is 0, they must have that date.
+func (s *schedule) cancel(
+	ctx context.Context, accepted int64, find func(*table) []*entry,
+) (count int, _ error) {
 	err := s.change(ctx, func(w *writes) error {
-		for _, e := range s.find(r) {
+		var all []*entry
+		s.withTable(func(t *table) { all = find(t) })
+		for _, e := range all {
 			stored, err := s.read(e.Ordinal)
 			if err != nil {
 				return err
 			}
-			if r.Ordinal != 0 && stored.Message.Accepted != r.Accepted {
+			if accepted != 0 && stored.Message.Accepted != accepted {
 				continue
 			}
 			s.withTable(func(t *table) { t.remove(e) })
@@ -130,21 +143,6 @@ func cancel(ctx context.Context, s *schedule, r cancelRequest) (count int, _ err
 		return nil
 	})
 	return count, err
-}
-
-// find returns the entries that a request is about.
-func (s *schedule) find(r cancelRequest) (all []*entry) {
-	s.withTable(func(t *table) {
-		if r.Ordinal == 0 && r.Tenant != "" {
-			for _, p := range t.positions(r.Tenant) {
-				all = append(all, t.byOrdinal[p.Ordinal])
-			}
-		}
-		if e := t.byOrdinal[r.Ordinal]; e != nil && (r.Tenant == "" || e.tenant == r.Tenant) {
-			all = append(all, e)
-		}
-	})
-	return all
 }
 
 // overdue returns for how long the first message that is not parked has been due on this node.

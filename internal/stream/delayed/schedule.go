@@ -161,7 +161,7 @@ func (s *schedule) index(w *writes, stored store.Delivery) error {
 	tenant, _ := broker.SplitTenant(d.Message.Topic)
 	e := &entry{
 		position: position{d.Due.UnixMilli(), stored.Ordinal}, size: d.Message.Size(),
-		key: hashKey(d.Message.Topic, d.Key), tenant: strings.Clone(tenant),
+		key: hashKey(d.Message.Topic, d.Key), tenant: strings.Clone(tenant), from: publisherOf(d),
 	}
 	old := s.replace(e, d.Cancels())
 	var settle []store.Delivery

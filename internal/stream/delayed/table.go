@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"time"
+	"unique"
 
 	"github.com/uniomq/unio/internal/lib/clock"
 )
@@ -38,6 +39,7 @@ type entry struct {
 	size   int64
 	key    keyHash
 	tenant string
+	from   unique.Handle[publisher]
 	// heap has the entry at this index.
 	heap  *dueHeap
 	index int

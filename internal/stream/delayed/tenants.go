@@ -30,26 +30,41 @@ func (m *Messages) purge(ctx context.Context, tenants []string) ([]int, error) {
 	}
 	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), fanout.Timeout)
 	defer stop()
+	removed, err := m.removeAll(ctx,
+		func(tenant string, _ publisher) bool { return tenant == tenants[0] })
+	return []int{removed}, err
+}
+
+// A selector picks messages by the tenant of their topic, and by their publisher.
+type selector func(tenant string, from publisher) bool
+
+// removeAll removes some messages from the log, which this node owns, also if that is retired.
+func (m *Messages) removeAll(ctx context.Context, selects selector) (int, error) {
 	m.mu.Lock()
 	s := m.schedule
 	m.mu.Unlock()
 	_, exists := m.o.Broker.Session(broker.DelayedLog, "")
-	var removed int
-	var err error
 	switch {
 	case s != nil:
-		removed, err = cancel(ctx, s, cancelRequest{Tenant: tenants[0]})
+		return s.cancel(ctx, 0, func(t *table) (all []*entry) {
+			for _, e := range t.byOrdinal {
+				if selects(e.tenant, e.from.Value()) {
+					all = append(all, e)
+				}
+			}
+			return all
+		})
 	case m.o.Retired.Has(broker.DelayedLog):
-		removed, err = m.o.Retired.Thin(ctx, broker.DelayedLog,
-			func(l *broker.Log) (int, error) { return m.removeFrom(l, tenants[0]) })
-	case exists: // It is about to be opened or retired, and the deletion tries again.
-		err = errNotOpen
+		return m.o.Retired.Thin(ctx, broker.DelayedLog,
+			func(l *broker.Log) (int, error) { return m.removeFrom(l, selects) })
+	case exists: // It is about to be opened or retired, and the caller tries again.
+		return 0, errNotOpen
 	}
-	return []int{removed}, err
+	return 0, nil
 }
 
-// removeFrom removes the messages of a tenant from a log that has no schedule.
-func (m *Messages) removeFrom(l *broker.Log, tenant string) (removed int, _ error) {
+// removeFrom is removeAll for a log that has no schedule.
+func (m *Messages) removeFrom(l *broker.Log, selects selector) (removed int, _ error) {
 	for span := (store.Span{To: l.Size().Newest}); ; {
 		page, err := l.Read(span, make([]store.Delivery, 0, pageSize()))
 		if err != nil || len(page) == 0 {
@@ -62,7 +77,8 @@ func (m *Messages) removeFrom(l *broker.Log, tenant string) (removed int, _ erro
 			if err != nil { // The schedule reports it.
 				continue
 			}
-			if name, _ := broker.SplitTenant(d.Message.Topic); name == tenant {
+			tenant, _ := broker.SplitTenant(d.Message.Topic)
+			if selects(tenant, publisherOf(d).Value()) {
 				unit.Settle = append(unit.Settle, stored)
 			}
 		}

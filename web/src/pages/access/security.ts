@@ -1,6 +1,7 @@
 import { useMutation, useQuery, useQueryClient } from '@tanstack/react-query'
 import { api, body, Problem } from '../../api/client'
 import { sayError } from '../../ui/toast'
+import { sayEnded } from './removal'
 
 // Dynamic security is Mosquitto's: the same commands as on its topic $CONTROL/dynamic-security/v1.
 
@@ -51,10 +52,13 @@ export function useCommand(done?: () => void) {
   const client = useQueryClient()
   return useMutation({
     mutationFn: async (commands: Command[]) => {
-      const { responses } = await body(api.POST('/api/v1/dynamic-security', { body: { commands } }))
+      const { responses, ended } = await body(api.POST('/api/v1/dynamic-security', { body: { commands } }))
       const failed = responses.find((r) => r.error)
       if (failed) {
         throw new Problem(409, 'command_failed', failed.error ?? '')
+      }
+      if (ended) {
+        sayEnded(String(commands[0]?.username), ended)
       }
     },
     onSuccess: () => done?.(),

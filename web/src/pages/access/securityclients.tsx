@@ -12,6 +12,7 @@ import { NameSearch } from './namesearch'
 import { Off } from './off'
 import { useRun, useSecurity } from './security'
 import { SecurityClientDialog } from './securityclientdialog'
+import { RemovalEffects } from './removal'
 
 // SecurityClients are the clients of dynamic security, with their roles and groups.
 export function SecurityClients() {
@@ -100,7 +101,7 @@ export function SecurityClients() {
             setDeleting(undefined)
           }}
         >
-          <p>The client is disconnected and can no longer connect.</p>
+          <RemovalEffects />
         </Confirm>
       )}
     </Panel>

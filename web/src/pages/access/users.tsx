@@ -10,6 +10,7 @@ import { Empty } from '../../ui/empty'
 import { Table } from '../../ui/table'
 import { NameSearch } from './namesearch'
 import { placesOf } from './places'
+import { RemovalEffects, sayEnded } from './removal'
 import { UserDialog } from './userdialog'
 
 export type User = Schemas['FileUser']
@@ -22,8 +23,9 @@ export function Users() {
   const [deleting, setDeleting] = useState<User>()
   const found = useQuery({ queryKey: ['users'], queryFn: () => body(api.GET('/api/v1/users')) })
   const remove = useMutation({
-    mutationFn: (u: User) => api.DELETE('/api/v1/users', { params: { query: u } }),
-    onSuccess: () => {
+    mutationFn: (u: User) => body(api.DELETE('/api/v1/users', { params: { query: u } })),
+    onSuccess: (ended, u) => {
+      sayEnded(u.name, ended)
       void client.invalidateQueries({ queryKey: ['users'] })
       setDeleting(undefined)
     },
@@ -84,7 +86,7 @@ export function Users() {
           onClose={() => setDeleting(undefined)}
           onConfirm={() => remove.mutate(deleting)}
         >
-          <p>The user's clients are disconnected and can no longer connect.</p>
+          <RemovalEffects />
         </Confirm>
       )}
     </Panel>

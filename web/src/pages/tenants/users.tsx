@@ -6,6 +6,7 @@ import { Button } from '../../ui/button'
 import { Confirm } from '../../ui/confirm'
 import { Field } from '../../ui/field'
 import { Modal } from '../../ui/modal'
+import { RemovalEffects, sayEnded } from '../access/removal'
 import { Names } from './names'
 
 type Form = { act: 'add' | 'change' | 'delete'; user: string; password: string }
@@ -20,9 +21,11 @@ export function TenantUsers({ name }: { name: string }) {
   const run = useMutation({
     mutationFn: async ({ act, user, password }: Form) => {
       const params = { path: { name, user } }
-      await (act === 'delete'
-        ? api.DELETE('/api/v1/tenants/{name}/users/{user}', { params })
-        : api.PUT('/api/v1/tenants/{name}/users/{user}', { params, body: { password } }))
+      if (act === 'delete') {
+        sayEnded(user, await body(api.DELETE('/api/v1/tenants/{name}/users/{user}', { params })))
+      } else {
+        await api.PUT('/api/v1/tenants/{name}/users/{user}', { params, body: { password } })
+      }
     },
     onSuccess: () => client.invalidateQueries({ queryKey: key }).then(close),
   })
@@ -67,7 +70,7 @@ export function TenantUsers({ name }: { name: string }) {
       />
       {form?.act === 'delete' && (
         <Confirm title={`Delete ${form.user}?`} action="Delete" onConfirm={() => run.mutate(form)} {...state}>
-          <p>Its clients are disconnected.</p>
+          <RemovalEffects />
         </Confirm>
       )}
       {form && form.act !== 'delete' && (

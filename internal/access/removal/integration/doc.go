@@ -1,0 +1,2 @@
+// Package integration has the tests of removing users, which need whole nodes.
+package integration
