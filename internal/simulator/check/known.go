@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/uniomq/unio/internal/simulator/history"
+	"github.com/uniomq/unio/internal/simulator/plan"
 )
 
 // knownFaults has the faults of the server that are not mended yet, so that a campaign can go on
@@ -28,6 +29,16 @@ var knownFaults = []predicate{
 			}
 		}
 		return false
+	}},
+	// TODO: If the clock is set back, and the broker crashes before a stream has stored the end of
+	// its era, the messages in between count as older than the jump, and are corrected for it.
+	{"era-lost-in-crash", rules(wrongTime), func(m *model, v *violation) bool {
+		p := v.publication
+		return slices.ContainsFunc(m.Disturbances, func(d *history.Disturbance) bool {
+			return d.Do == plan.SetClock && d.Amount < 0 && d.From <= p.latest &&
+				!m.had(d.From, p.earliest, processEnds...) &&
+				m.mayEndBeforeSync(p.site, d.From, d.From+moment)
+		})
 	}},
 }
 
