@@ -2,6 +2,7 @@ package broker_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/store/memory"
 )
 
 // withRetained returns a Link whose broker has retained "old" on the topics z/000, z/001 and so on.
@@ -261,5 +263,42 @@ func TestAValueAtQoS0IsSentAgainIfItHasLeftBehindAnUnansweredMessage(t *testing.
 			r.receive("z/value", "new")
 			r.leave()
 		}
+	})
+}
+
+// holdingStore holds back the transaction that queues a retained message, while held is not nil.
+type holdingStore struct {
+	store.Store
+	held chan *store.Tx
+}
+
+func (s *holdingStore) Commit(tx *store.Tx) {
+	queuesValue := func(c store.Command) bool { return c.Op == store.Enqueue && c.Delivery.Retain }
+	if s.held != nil && slices.ContainsFunc(tx.Commands, queuesValue) {
+		s.held <- tx
+		return
+	}
+	s.Store.Commit(tx)
+}
+
+func TestAChangeThatAFullQueueDropsWhileItsLinkIsReplacedIsSent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &holdingStore{Store: memory.New(), held: make(chan *store.Tx, 1)}
+		b, _ := serve(t, broker.Options{Store: s})
+		bridged := byte(mqtt.SubscribeOptions(1).Bridged())
+		o := broker.MailboxOptions{Filters: toGet(bridged, "z/#"), MaxMessages: 1}
+		link := openLink(t, b, o)
+		acceptInBubble(t, link, ofUnio(mqtt.Connack{})).expectNoMore()
+		inject(t, b, &store.Message{Topic: "z/event", Payload: []byte("on"), QoS: 1})
+		inject(t, b, &store.Message{Topic: "z/value", Payload: []byte("new"), QoS: 1, Retain: true})
+		link.Close(false)
+		link = openLink(t, b, o)
+		s.Store.Commit(<-s.held)
+		s.held = nil
+
+		r := acceptInBubble(t, link, ofUnio(mqtt.Connack{SessionPresent: true}))
+		r.send(&mqtt.Ack{Kind: mqtt.PUBACK, PacketID: r.receive("z/event", "on").PacketID})
+		r.receive("z/value", "new")
+		r.leave()
 	})
 }

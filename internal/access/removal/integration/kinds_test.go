@@ -1,15 +1,18 @@
 package integration_test
 
 import (
+	"crypto/tls"
 	"net/url"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access"
 	"github.com/uniomq/unio/internal/access/removal"
+	"github.com/uniomq/unio/internal/cli/cert"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/internal/testkit/uniotest"
@@ -31,7 +34,9 @@ func newSite(t *testing.T, lines ...string) *site {
 	text := "allow_anonymous true\nauth_ban_attempts 0\nauth_ban_delay 0\npersistence true\n" +
 		"persistence_location DIR/\ndelayed_messages true\nadmin_listener 0 DIR/admin\n" +
 		"listener 0 DIR/mqtt\n" + strings.Join(lines, "\n") + "\n"
-	s := &site{T: t, dir: dir, text: strings.ReplaceAll(text, "DIR", dir)}
+	places := strings.NewReplacer("DIR", dir, "PORT", strconv.Itoa(testenv.FreePort(t)))
+	s := &site{T: t, dir: dir, text: places.Replace(text)}
+	s.check(cert.IssueServer(dir, "server", []string{"127.0.0.1"}))
 	servertest.Write(t, s.passwords(), "")
 	s.Node = uniotest.Start(t, s.config(), nil)
 	return s
@@ -104,6 +109,22 @@ func (s *site) addToDynamicSecurity(password string) login {
 	return withPassword("ann", password)
 }
 
+func (s *site) addWithCertificate(string) login {
+	var added struct{ Certificate, Key string }
+	s.do("POST", "/devices", keys{"name": "ann", "cert": true}, &added)
+	pair, err := tls.X509KeyPair([]byte(added.Certificate), []byte(added.Key))
+	s.check(err)
+	return func(s *site, p mqtt.Connect) (*servertest.Client, mqtt.Connack) {
+		conn, err := tls.Dial("tcp", s.Addrs()[1].String(), &tls.Config{
+			InsecureSkipVerify: true, // This test is about the client's certificate.
+			Certificates:       []tls.Certificate{pair},
+		})
+		s.check(err)
+		c := servertest.NewClient(s.T, conn, mqtt.V5)
+		return c, c.Connect(p)
+	}
+}
+
 var dynamicSecurity = []string{
 	"plugin /mosquitto_dynamic_security.so", "plugin_opt_config_file DIR/security.json",
 }
@@ -130,6 +151,13 @@ var kinds = map[string]kind{
 			return withPassword("ann", added.Password)
 		},
 		remove: (*site).removeFromConsole,
+	},
+	"certificate": {
+		lines: []string{
+			"listener PORT 127.0.0.1", "certfile DIR/server.crt", "keyfile DIR/server.key",
+			"cafile DIR/ca.crt", "require_certificate true", "use_identity_as_username true",
+		},
+		add: (*site).addWithCertificate, remove: (*site).removeFromConsole,
 	},
 	"first user": {
 		firstUsers: "ann:first",
