@@ -134,6 +134,8 @@ func (c *compiler) binary(x *syntax.Binary) expression {
 	operate, p := operations[c.profile][x.Op], c.place(x.Pos())
 	if isWrittenText(x) {
 		operate = join
+	} else if c.profile == syntax.Unio && x.Op == "+" && (isNumber(x.Left) || isNumber(x.Right)) {
+		operate = addNumbers
 	}
 	return func(e *env) value.Value {
 		v, wrong := operate(e, left(e), right(e))
@@ -142,6 +144,12 @@ func (c *compiler) binary(x *syntax.Binary) expression {
 		}
 		return v
 	}
+}
+
+// isNumber reports whether x is a number of the statement.
+func isNumber(x syntax.Expr) bool {
+	literal, isLiteral := x.(*syntax.Literal)
+	return isLiteral && literal.Value.IsNumber()
 }
 
 // isWrittenText reports whether x is a text of the statement, or is put together with one. Its

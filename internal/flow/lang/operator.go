@@ -221,6 +221,16 @@ func add(e *env, a, b value.Value) (value.Value, string) {
 	}
 }
 
+// addNumbers is + beside a number of the statement, whose author means a sum. Joined with an empty
+// payload, that number would look like a reading.
+func addNumbers(e *env, a, b value.Value) (value.Value, string) {
+	a, b = e.asNumbers(a, b)
+	if !a.IsNumber() || !b.IsNumber() {
+		return value.Value{}, "expected numbers on both sides of +, or || to join texts"
+	}
+	return add(e, a, b)
+}
+
 // finite returns a number, unless it is too large.
 func finite(f float64) (value.Value, string) {
 	if math.IsInf(f, 0) || math.IsNaN(f) {
