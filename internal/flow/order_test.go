@@ -2,13 +2,14 @@ package flow_test
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/flow/flowfile"
@@ -131,21 +132,28 @@ func TestMessagesAtQoS0AreStoredWhileTheTargetFails(t *testing.T) {
 	expect(t, to.got, want...)
 }
 
-func TestMessagesAtQoS0AreStoredBehindASlowTargetAndArriveOnce(t *testing.T) {
+func TestMessagesAtQoS0AreStoredLongBeforeAHangingAttemptTimesOut(t *testing.T) {
 	t.Parallel()
-	to := serve(t, func(body string) int {
-		if body == "0" || body == "1" {
-			time.Sleep(5500 * time.Millisecond) // The attempt outlasts the grace of an action's end.
-		}
+	hanging, answer := context.WithCancel(t.Context())
+	defer answer()
+	to := serve(t, func(string) int {
+		<-hanging.Done()
 		return http.StatusOK
 	})
-	s := begin(t, t.TempDir(), toWeb(to, allOfA, "body = '${payload}'"))
+	s := begin(t, t.TempDir(), toWeb(to, allOfA, "body = '${payload}'\ntimeout = '10m'"))
 	defer s.end()
 	want := s.publishAsMany(oneTopic, 0, 0, 100)
-	s.awaitStored(99)
-	expect(t, to.got, want...)
-	if a := s.flows.List()[0].Actions[0]; a.Retries != 0 {
-		t.Errorf("the action is %+v", a)
+	s.awaitStored(100)
+	answer()
+	var got []string
+	for len(got) < len(want) {
+		// The first message is sent again, and the attempt that was cut off may end late.
+		if body := testenv.Receive(t, to.got); body != want[0] || len(got) == 0 {
+			got = append(got, body)
+		}
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %v", got)
 	}
 }
 

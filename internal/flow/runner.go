@@ -106,8 +106,7 @@ func (r *runner) run(ctx context.Context, left *remains, name string) (cause err
 	if c.IsSpilling() {
 		left.spill()
 	}
-	action := ctx
-	ctx, fail := context.WithCancelCause(action)
+	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	last, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
@@ -151,10 +150,7 @@ func (r *runner) run(ctx context.Context, left *remains, name string) (cause err
 	} else {
 		unread = in.read(ctx, left.jobs)
 	}
-	go func() {
-		r.awaitGraceEnd(action, last, context.Cause(ctx))
-		end()
-	}()
+	defer time.AfterFunc(grace, end).Stop()
 	for _, w := range in.workers {
 		w.jobs.Close()
 	}

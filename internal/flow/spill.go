@@ -48,19 +48,6 @@ func (r *runner) noteBusy() {
 	}
 }
 
-// awaitGraceEnd returns when the last attempts of a run must end, or last has ended. A run that
-// only begins again lets them finish, or a slow target would get their messages twice.
-func (r *runner) awaitGraceEnd(action, last context.Context, cause error) {
-	if errors.Is(cause, errSpill) {
-		select {
-		case <-action.Done():
-		case <-r.stopping.Done():
-		case <-last.Done():
-		}
-	}
-	clock.Sleep(last, grace)
-}
-
 // spillWhileHeldUp works until ctx ends, or returns errSpill. hasJobs says that the run has begun
 // with jobs that are only in memory.
 func (r *runner) spillWhileHeldUp(ctx context.Context, c *broker.Consumer, hasJobs bool) error {
