@@ -35,18 +35,24 @@ var (
 	ErrLinesStay  = errors.New("the login is deleted, but not the device's lines")
 	ErrRulesFull  = errors.New("the console's rules are full. For many devices, one rule does: " +
 		"allow read,write topic=%u/#")
+	ErrOldNodes = errors.New("some nodes of the cluster run release 0.6.0, which would accept the " +
+		"certificate after its removal: upgrade all nodes first")
 	ErrNoListener = errors.New("no listener takes users from the console: the listeners have " +
 		"several password files, or only other authentication")
 )
 
 // Console is the part of a server with the users and rules that operators have made.
 type Console struct {
+	// Level returns the level of the cluster, and 0 for a single broker.
+	Level func() int
+
 	review   *Review
 	alone    func(func() error) error
 	document *state.Document
 	current  atomic.Pointer[managed]
 	devices  atomic.Pointer[map[string]bool] // These have lines in the current rules.
-	explain  bool                            // explain_to_client
+	names    atomic.Pointer[knownNames]
+	explain  bool // explain_to_client
 
 	// editingFiles is held while a device is added or removed, which takes several steps.
 	editingFiles sync.Mutex
@@ -54,17 +60,25 @@ type Console struct {
 	yielding     sync.WaitGroup
 }
 
-// managed is the content of the Document: the texts of a password file and a rules file.
+// managed is the content of the Document.
 type managed struct {
-	Users string `json:"users"`
-	Rules string `json:"rules"`
+	Users string `json:"users"` // This is the text of a password file.
+	Rules string `json:"rules"` // This is the text of a rules file.
+	// Removed has the names that have had a user, and have none now. It is sorted.
+	Removed []string `json:"removed,omitempty"`
+	// Keys has the SHA-256 of the public key of each user with a certificate. The entry stays with
+	// an empty value when the certificate ends, so that a later user of the name does not revive it.
+	Keys map[string]string `json:"keys,omitempty"`
+	// SpentSecrets names the secrets of first logins that must not be used any more.
+	SpentSecrets []string `json:"spent_secrets,omitempty"`
 }
 
 var managedJSON = state.JSON[managed]{Version: format.Console}
 
 // NewConsole returns a Console. alone calls a function while no reload runs.
 func NewConsole(r *Review, alone func(func() error) error) *Console {
-	c := &Console{review: r, alone: alone}
+	c := &Console{Level: func() int { return 0 }, review: r, alone: alone}
+	c.names.Store(new(knownNames))
 	local := state.Value{Store: r.broker.Store, Table: format.ConsoleTable, Key: Document}
 	c.document = state.New(r.access.shared, state.Named(Document), local, c.Use)
 	r.usersChanged = c.yieldToFiles
@@ -157,12 +171,14 @@ func (c *Console) compile(text []byte) (use func(), _ error) {
 	if err = cmp.Or(damaged, wrong, err); err != nil {
 		return nil, fmt.Errorf("the users and rules that operators created: %w", err)
 	}
+	names := &knownNames{passwords: users, removed: m.Removed, keys: m.Keys}
 	if users.Len() == 0 {
 		users = nil
 	}
 	devices := devicelines.Names(m.Rules)
 	return func() {
 		c.devices.Store(&devices)
+		c.names.Store(names)
 		a := c.review.access
 		a.extra = users
 		a.Authenticator.SetExtra(users)
@@ -208,7 +224,7 @@ func (s *security) offerExtra() (some bool) {
 // TakesUsers reports whether the users count at some listener.
 func (c *Console) TakesUsers() bool { return c.review.access.takesExtra.Load() }
 
-// Users returns the users as a password file.
+// Users returns the users that have passwords, as a password file.
 func (c *Console) Users() string { return c.current.Load().Users }
 
 // AllUsers returns the users of the Console, and those of each password file that is in force.
@@ -253,23 +269,25 @@ func (c *Console) SetRules(text string, previous *string) error {
 
 // ChangeUsers is Access.ChangeUsers for the users of the Console.
 func (c *Console) ChangeUsers(change func(*auth.Editor) error) error {
-	return c.edit(func(m *managed) error {
-		e := auth.EditText(ConsoleFile, []byte(m.Users))
-		if err := change(e); err != nil {
-			return err
-		}
-		m.Users = string(e.Text())
-		_, err := e.Passwords()
+	return c.edit(func(m *managed) error { return m.changeUsers(change) })
+}
+
+func (m *managed) changeUsers(change func(*auth.Editor) error) error {
+	e := auth.EditText(ConsoleFile, []byte(m.Users))
+	if err := change(e); err != nil {
 		return err
-	})
+	}
+	m.Users = string(e.Text())
+	_, err := e.Passwords()
+	return err
 }
 
 func (c *Console) edit(change func(*managed) error) error {
+	hasOldNodes := c.hasOldNodes()
 	return state.Edit(c.document, managedJSON, func(m *managed) error {
 		if err := change(m); err != nil {
 			return err
 		}
-		m.Rules = c.withoutNeedlessLines(m)
-		return nil
+		return c.settleNames(m, hasOldNodes)
 	})
 }

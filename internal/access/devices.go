@@ -3,7 +3,6 @@ package access
 import (
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/access/auth"
@@ -22,8 +21,10 @@ func (c *Console) IsDevice(name string) bool { return (*c.devices.Load())[name] 
 
 // A Device is a login to be added.
 type Device struct {
-	Name    string
-	Hash    *auth.Hash
+	Name string
+	Hash *auth.Hash // It is nil for a device with a certificate.
+	// Key is the SHA-256 of the public key of its certificate, as in broker.Certificate.
+	Key     string
 	Filters []string
 	// Clients has the device as a client of each listener at which it must get its filters.
 	Clients []*broker.Client
@@ -37,6 +38,9 @@ func (c *Console) AddDevice(d *Device) (changedFiles []string, err error) {
 	defer c.editingFiles.Unlock()
 	if c.HasUser(d.Name) {
 		return nil, ErrUserExists
+	}
+	if d.Hash == nil && c.hasOldNodes() {
+		return nil, ErrOldNodes
 	}
 	changed, err := c.allowInFiles(d)
 	if err == nil {
@@ -54,31 +58,34 @@ func (c *Console) AddDevice(d *Device) (changedFiles []string, err error) {
 
 func (d *Device) addTo(m *managed) error {
 	users := auth.EditText(ConsoleFile, []byte(m.Users))
-	added, err := users.Set(d.Name, d.Hash)
-	if err != nil {
-		return err
-	}
-	if !added {
+	if users.Delete(d.Name) || m.Keys[d.Name] != "" {
 		return ErrUserExists
+	}
+	if d.Hash == nil {
+		m.setKey(d.Name, d.Key)
+	} else if _, err := users.Set(d.Name, d.Hash); err != nil {
+		return err
 	}
 	m.Users, m.Rules = string(users.Text()), devicelines.Confine(m.Rules, d.Name, d.Filters)
 	if len(m.Rules) > maxRules {
 		return ErrRulesFull
 	}
-	_, _, err = compileRules(m.Rules)
+	_, _, err := compileRules(m.Rules)
 	return err
 }
 
-// HasUser reports whether the console has a password for a name.
-func (c *Console) HasUser(name string) bool {
-	return auth.EditText(ConsoleFile, []byte(c.Users())).Delete(name)
+func (m *managed) setKey(name, key string) {
+	if m.Keys == nil {
+		m.Keys = map[string]string{}
+	}
+	m.Keys[name] = key
 }
 
-// RemoveUser removes the console's password of a name, and the lines of a device with that name.
-// The lines stay while a password file has the name, because they confine that user. The error is
-// ErrNoUser if there was nothing to remove.
+// RemoveUser removes the console's password or certificate of a name, which is refused from then
+// on, and the lines of a device with that name. The lines stay while a password file has the name,
+// because they confine that user. The error is ErrNoUser if there was nothing to remove.
 //
-// If it is ErrLinesStay, the password is gone, but a file still grants the name its topics. The
+// If it is ErrLinesStay, the login is gone, but a file still grants the name its topics. The
 // console's lines then stay too, so another call can finish the work.
 func (c *Console) RemoveUser(name string) error {
 	// A node that lags could miss the user, or that it is a device.
@@ -91,13 +98,19 @@ func (c *Console) RemoveUser(name string) error {
 	if !endsDevice && !c.HasUser(name) {
 		return ErrNoUser
 	}
+	hasOldNodes := c.hasOldNodes()
 	err := c.edit(func(m *managed) error {
 		users := auth.EditText(ConsoleFile, []byte(m.Users))
 		hadPassword := users.Delete(name)
-		m.Users = string(users.Text())
-		if endsDevice && hadPassword {
+		m.Users, m.Removed = string(users.Text()), append(m.Removed, name)
+		if m.Keys[name] != "" {
+			m.setKey(name, "")
+		}
+		if hadPassword && hasOldNodes {
 			// edit takes this line out again if the broker has a password file.
-			m.Rules = devicelines.KeepOut(m.Rules, name)
+			if rules := devicelines.KeepOut(m.Rules, name); len(rules) <= maxRules {
+				m.Rules = rules
+			}
 		}
 		return nil
 	})
@@ -112,16 +125,6 @@ func (c *Console) RemoveUser(name string) error {
 	return c.edit(func(m *managed) error {
 		m.Rules = devicelines.Remove(m.Rules, name)
 		return nil
-	})
-}
-
-// withoutNeedlessLines returns the rules without the lines that keep removed devices out, as far as
-// their passwords are always checked, or their names have users again. A broker that has only the
-// console's users accepts any username once the last one is gone.
-func (c *Console) withoutNeedlessLines(m *managed) string {
-	alwaysChecks := len(c.review.access.passwords.all()) > 0 || !c.TakesUsers()
-	return devicelines.WithoutKeepOuts(m.Rules, func(name string) bool {
-		return alwaysChecks || strings.Contains("\n"+m.Users, "\n"+name+":")
 	})
 }
 
@@ -143,7 +146,7 @@ func (c *Console) yieldToFiles() {
 			}
 		}
 	}
-	if len(fileOf) > 0 || c.withoutNeedlessLines(current) != current.Rules {
+	if len(fileOf) > 0 || c.hasNeedlessLines(current.Rules) {
 		c.yielding.Go(func() { c.deletePasswords(fileOf) })
 	}
 }

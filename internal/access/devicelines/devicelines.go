@@ -67,9 +67,12 @@ func Confine(rules, name string, filters []string) string {
 	return appendToConsole(Remove(rules, name), Allowing(name, filters)+denying)
 }
 
-// KeepOut returns the console's rules with a line that refuses a removed device. It is for a broker
-// that may stop checking passwords, and would then accept the old login as it does any other.
+// KeepOut returns the console's rules with the line by which release 0.6.0 refuses a removed name.
+// A name that needs quotes gets none, because that release would never remove it again.
 func KeepOut(rules, name string) string {
+	if acl.Quote(name) != name {
+		return rules
+	}
 	return appendToConsole(rules, fmt.Sprintf("deny connect %s  %s%s\n", who(name), removedMark,
 		name))
 }

@@ -30,3 +30,8 @@ const (
 // BridgeTLS is the level from which a bridge of the API may have TLS because of its port alone, or
 // weak cipher suites. Earlier releases would connect without TLS, or not run the bridge.
 const BridgeTLS = 8
+
+// ConsoleNames is the level from which all nodes know the console's removed names, and its users
+// with certificates. Below it a removed name also gets a line in the rules, and there are no such
+// users.
+const ConsoleNames = 8
