@@ -1,5 +1,6 @@
 // Package firstlogin creates the first users and the first operator of a broker from secrets in its
-// environment, so that a container starts closed. It never changes logins that exist.
+// environment, so that a container starts closed. It never changes logins that exist, and uses
+// each secret only once, so that a login that was removed does not come back.
 //
 // The users become those of the console, which the store keeps and a cluster shares. So no file
 // must be writable.
@@ -76,21 +77,20 @@ func (p *Part) Start() error {
 // Close implements part.Part.
 func (*Part) Close(context.Context) error { return nil }
 
-// errHasUsers ends a change of the users, if another node has created them meanwhile.
-var errHasUsers = errors.New("there are users")
-
-// offerUsers creates the users if there are none, and otherwise warns about those that differ.
+// offerUsers creates the users if there never were any, and otherwise warns of those that differ.
 func (p *Part) offerUsers(s secret) error {
 	known, err := p.console.AllUsers()
 	if err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(known, func(users *auth.Passwords) bool { return users.Len() > 0 }) {
-		if err := p.createUsers(s); !errors.Is(err, errHasUsers) {
+	hasUsers := slices.ContainsFunc(known, func(u *auth.Passwords) bool { return u.Len() > 0 })
+	if !hasUsers && !p.console.IsSpent(access.FirstUsers) {
+		if err := p.createUsers(s); !errors.Is(err, access.ErrSecretSpent) {
 			return err
 		}
-		return nil
+		return nil // Another node has created them meanwhile.
 	}
+	p.spend(access.FirstUsers, s)
 	var differing []string
 	for _, l := range s.logins {
 		accepts := func(users *auth.Passwords) bool {
@@ -102,10 +102,18 @@ func (p *Part) offerUsers(s secret) error {
 	}
 	if len(differing) > 0 {
 		p.log.Warn(s.variable + " differs from the broker's users in " +
-			strings.Join(differing, ", ") + ". It is used only while there is no user: change " +
-			"users in the console, or with 'unio user'.")
+			strings.Join(differing, ", ") + ". It is used only for a broker that has never had " +
+			"a user: change users in the console, or with 'unio user'.")
 	}
 	return nil
+}
+
+// spend only warns of a failure, because a node must be able to start without a quorum.
+func (p *Part) spend(kind access.Secret, s secret) {
+	if err := p.console.Spend(kind); err != nil {
+		p.log.Warn(fmt.Sprintf("The broker could not record that %s must not be used again, "+
+			"which the next start tries again: %v", s.variable, err))
+	}
 }
 
 func (p *Part) createUsers(s secret) error {
@@ -121,13 +129,9 @@ func (p *Part) createUsers(s secret) error {
 		}
 		hashes[i] = hash
 	}
-	err := p.console.ChangeUsers(func(e *auth.Editor) error {
-		users, err := e.Passwords()
-		if err != nil {
+	err := p.console.AddFirstUsers(func(e *auth.Editor) error {
+		if err := s.checkQuotes(); err != nil {
 			return err
-		}
-		if users.Len() > 0 {
-			return errHasUsers
 		}
 		for i, l := range s.logins {
 			if _, err := e.Set(l.name, hashes[i]); err != nil {
@@ -138,29 +142,57 @@ func (p *Part) createUsers(s secret) error {
 	})
 	if err == nil {
 		p.log.Info(fmt.Sprintf("Users created from %s: %d.", s.variable, len(s.logins)))
+		p.warnOfJoinedLogins(s, "unio user")
 	}
 	return err
 }
 
-// offerOperator creates the operator if there is none, and otherwise warns if it differs.
+// warnOfJoinedLogins names the lines that seem to have several logins, and the command to mend that.
+func (p *Part) warnOfJoinedLogins(s secret, command string) {
+	for _, l := range s.logins {
+		if furtherLogin.MatchString(l.password) {
+			p.log.Warn(fmt.Sprintf("%s, line %d: the password looks like further logins, but all "+
+				"after the first colon has become one password. Each login needs a line of its "+
+				"own. The secret is not used again, so correct the logins with '%s'.",
+				s.variable, l.line, command))
+		}
+	}
+}
+
+// offerOperator creates the operator if there never was one, and otherwise warns if it differs.
 func (p *Part) offerOperator(s secret) error {
 	l := s.logins[0]
-	if len(p.operators.Users()) == 0 {
-		hash, err := l.hash()
-		if err != nil {
-			return err
-		}
-		isAdded, err := p.operators.AddFirst(l.name, hash)
-		if isAdded {
-			p.log.Info("The first operator was created from " + s.variable + ".")
-		}
-		return err
+	if len(p.operators.Users()) == 0 && !p.console.IsSpent(access.FirstOperator) {
+		return p.createOperator(s)
 	}
+	p.spend(access.FirstOperator, s)
 	operator, _ := p.operators.User(l.name) // An unknown operator has no hash.
 	hash, err := auth.ParseHash(operator.Hash)
 	if err != nil || !hash.Matches([]byte(l.password)) {
-		p.log.Warn(s.variable + " differs from the broker's operators. It is used only while " +
-			"there is no operator: change operators in the console, or with 'unio admin user'.")
+		p.log.Warn(s.variable + " differs from the broker's operators. It is used only for a " +
+			"broker that has never had an operator: change operators in the console, or with " +
+			"'unio admin user'.")
+	}
+	return nil
+}
+
+func (p *Part) createOperator(s secret) error {
+	if err := s.checkQuotes(); err != nil {
+		return err
+	}
+	l := s.logins[0]
+	hash, err := l.hash()
+	if err != nil {
+		return err
+	}
+	isAdded, err := p.operators.AddFirst(l.name, hash)
+	if err != nil {
+		return err
+	}
+	p.spend(access.FirstOperator, s)
+	if isAdded {
+		p.log.Info("The first operator was created from " + s.variable + ".")
+		p.warnOfJoinedLogins(s, "unio admin user")
 	}
 	return nil
 }

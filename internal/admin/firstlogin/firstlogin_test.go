@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net/url"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -11,6 +13,7 @@ import (
 	"github.com/uniomq/unio"
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/internal/testkit/uniotest"
@@ -128,5 +131,75 @@ func TestABadSecretStopsTheStartAndIsNotQuoted(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestARemovedFirstLoginDoesNotComeBack(t *testing.T) {
+	t.Setenv("UNIO_FIRST_USERS", "joe:hunter1")
+	t.Setenv("UNIO_FIRST_OPERATOR", "ann:hunter first")
+	c := nodetest.OnSocket(t, "allow_anonymous false", "auth_ban_delay 0")
+	c.DataDir = c.Dir
+	node := uniotest.Start(t, c.Parse(t), nil)
+	joe := url.Values{"file": {"(console)"}, "name": {"joe"}}
+	if err := node.Admin.Do(t.Context(), "DELETE", "/users", joe, nil, nil); err != nil {
+		t.Fatal(err)
+	}
+	if err := node.Shutdown(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Remove(filepath.Join(c.Dir, "admin.json")); err != nil {
+		t.Fatal(err)
+	}
+	log := run(t, []string{"persistence true", "persistence_location " + c.Dir},
+		map[string]bool{"joe:hunter1": false})
+	if strings.Contains(log, "created from") || strings.Count(log, "has never had") != 2 {
+		t.Errorf("the log is:\n%s", log)
+	}
+}
+
+func TestASecretIsNotUsedAfterAPasswordFileHasLostItsUsers(t *testing.T) {
+	t.Setenv("UNIO_FIRST_USERS", "joe:hunter1")
+	dir := testenv.ShortDir(t)
+	file := filepath.Join(dir, "passwd")
+	lines := []string{"password_file " + file, "persistence true", "persistence_location " + dir}
+	for _, text := range []string{"joe:" + hashOf(t, "hunter2") + "\n", ""} {
+		testenv.WriteFile(t, file, text)
+		run(t, lines, map[string]bool{"joe:hunter1": false})
+	}
+}
+
+func TestQuotesStopOnlyTheStartThatWouldUseThem(t *testing.T) {
+	const users = "UNIO_FIRST_USERS"
+	lines := []string{"persistence true", "persistence_location " + testenv.ShortDir(t)}
+	for _, c := range [][2]string{
+		{users, `"lamp:hunter3"`},
+		{users, `'lamp:hunter3'`},
+		{users, "a:hunter1\nlamp\":hunter3"},
+		{"UNIO_FIRST_OPERATOR", `"ann:hunter first"`},
+	} {
+		t.Run(c[0], func(t *testing.T) {
+			t.Setenv(c[0], c[1])
+			_, err := uniotest.TryStart(t, servertest.Configure(t, lines...), nil)
+			got := fmt.Sprint(err)
+			if !strings.Contains(got, "without quotes") || strings.Contains(got, "hunter") {
+				t.Errorf("got %s", got)
+			}
+		})
+	}
+	for _, value := range []string{"lamp:hunter3", `"lamp:hunter3"`} {
+		t.Setenv(users, value)
+		run(t, lines, map[string]bool{"lamp:hunter3": true})
+	}
+}
+
+func TestAPasswordThatLooksLikeFurtherUsersGetsAWarning(t *testing.T) {
+	for value, warns := range map[string]bool{
+		"a:hunter1,b:hunter2": true, "a:hunter1 b:hunter2": true, `a:hunter1\nb:hunter2`: true,
+		"a:hunter:1": false, "a:hunter, 1": false,
+	} {
+		t.Setenv("UNIO_FIRST_USERS", value)
+		if log := run(t, nil, nil); strings.Contains(log, "further logins") != warns {
+			t.Errorf("%s:\n%s", value, log)
+		}
 	}
 }

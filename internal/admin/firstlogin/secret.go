@@ -10,6 +10,7 @@ import (
 
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // maxPassword is the length of the longest password, in characters, as in the admin API.
@@ -36,6 +37,21 @@ type secret struct {
 type login struct {
 	line           int
 	name, password string
+}
+
+// furtherLogin matches NAME:PASSWORD after what people write instead of a line break.
+var furtherLogin = lazyregexp.New(`(?:[\s,;|]|\\n)[\pL\pN_.@-]+:\S`)
+
+// checkQuotes refuses a quote in a name, which is also where those around a whole secret begin. It
+// is only for a secret that is about to be used, so a broker that has its logins keeps starting.
+func (s secret) checkQuotes() error {
+	for _, l := range s.logins {
+		if strings.ContainsAny(l.name, `"'`) {
+			return fmt.Errorf("line %d: expected NAME:PASSWORD without quotes around it or in the "+
+				"name. Remove them: a list in a Compose file, and --env-file, pass quotes on", l.line)
+		}
+	}
+	return nil
 }
 
 // read returns no logins if neither variable is set. An error quotes nothing of the secret.
