@@ -2,8 +2,8 @@
 // signs, for servers and for clients.
 //
 // All files of an authority are in one folder: NAME.crt is a certificate, and NAME.key its key. The
-// command replaces a key only for --rsa. So otherwise a broker that uses the files always has a
-// certificate that fits its key.
+// command replaces the key of a server only for --rsa. So otherwise a broker that uses the files
+// always has a certificate that fits its key.
 package cert
 
 import (
@@ -22,6 +22,7 @@ type call struct {
 	out, errOut io.Writer
 	now         time.Time
 	rsa         bool // The key must be of RSA.
+	keepKey     bool // A client that has files already keeps its key.
 }
 
 // Command returns the command "unio cert".
@@ -67,10 +68,14 @@ If root runs the command, both files are readable by the broker's user.`
 }
 
 func (c *call) clientCommand() *cobra.Command {
-	cmd := c.subcommand("client NAME... [-d FOLDER]", c.clients)
+	cmd := c.subcommand("client NAME... [-d FOLDER] [--keep-key]", c.clients)
 	cmd.Short = "Create client certificates"
 	cmd.Long = `Client creates a certificate for each name. With use_identity_as_username true, the
-broker uses this name as the username. The certificates expire with their CA.`
+broker uses this name as the username. The certificates expire with their CA.
+
+If the files exist, both the certificate and the key are replaced. Brokers still accept the old
+ones. 'unio user add NAME --cert' creates a certificate that 'unio user remove' revokes.`
+	cmd.Flags().BoolVar(&c.keepKey, "keep-key", false, "keep the key of a client that has one")
 	return cmd
 }
 

@@ -213,3 +213,20 @@ func TestWithoutNamesTheHostsCertificateKeepsItsNamesAndItsKey(t *testing.T) {
 		t.Error("the key has changed")
 	}
 }
+
+func TestAClientGetsANewKeyUnlessItIsToKeepIt(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	keyAfter := func(args ...string) []byte {
+		p := made(t, dir, "lamp", append([]string{"client", "lamp"}, args...)...)
+		verify(t, dir, p, x509.ExtKeyUsageClientAuth, "")
+		return p.Cert.RawSubjectPublicKeyInfo
+	}
+	first, second := keyAfter(), keyAfter()
+	if bytes.Equal(first, second) {
+		t.Error("the key is the old one")
+	}
+	if !bytes.Equal(second, keyAfter("--keep-key")) {
+		t.Error("--keep-key has replaced the key")
+	}
+}

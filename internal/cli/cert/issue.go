@@ -42,7 +42,8 @@ func (c *call) authority() (*pki.Pair, error) {
 	if err != nil {
 		return nil, err
 	}
-	subject := "Unio authority on " + host
+	// The random part tells the clients of a CA from those of its successor.
+	subject := "Unio authority " + rand.Text()[:4] + " on " + host
 	ca, err = c.sign(&x509.Certificate{
 		Subject:               pkix.Name{CommonName: subject[:min(len(subject), maxName)]},
 		IsCA:                  true,
@@ -70,7 +71,7 @@ func (c *call) sign(
 }
 
 // issue makes the certificate of a server or a client. If there is one with this name, it is
-// replaced, and its key stays; then added is false.
+// replaced, and added is false. A server keeps its key then, and a client gets a new one.
 func (c *call) issue(
 	name string, t *x509.Certificate, life time.Duration,
 ) (added bool, err error) {
@@ -101,6 +102,14 @@ func (c *call) issue(
 		return false, fmt.Errorf("%s exists and has a different purpose: choose another name, or "+
 			"another directory with --dir", c.dir.crt(name))
 	}
+	if slices.Contains(t.ExtKeyUsage, x509.ExtKeyUsageClientAuth) && !c.keepKey {
+		if err := c.replaceKey(name, t, life, ca); err != nil {
+			return false, err
+		}
+		fmt.Fprintf(c.out, "Brokers accept the old certificate and key until %s, unless you "+
+			"revoke them.\n", end(old))
+		return false, nil
+	}
 	if c.rsa && old.Cert.PublicKeyAlgorithm != x509.RSA {
 		return false, c.replaceKey(name, t, life, ca)
 	}
@@ -116,7 +125,10 @@ func (c *call) replaceKey(
 	if err != nil {
 		return err
 	}
-	next := &pki.Pair{Key: key}
+	next, err := c.sign(t, life, key, ca)
+	if err != nil {
+		return err
+	}
 	text, err := next.KeyPEM()
 	if err != nil {
 		return err
@@ -124,7 +136,12 @@ func (c *call) replaceKey(
 	if err := files.Replace(c.dir.key(name), text); err != nil {
 		return err
 	}
-	return c.replace(name, t, life, next, ca)
+	if err := files.Replace(c.dir.crt(name), next.CertPEM()); err != nil {
+		return err
+	}
+	fmt.Fprintf(c.out, "Replaced %s and %s, now valid until %s.\n", c.dir.crt(name),
+		c.dir.key(name), end(next))
+	return nil
 }
 
 // newKey returns a new RSA key if one is asked for, and otherwise nil for the usual kind.
@@ -189,7 +206,8 @@ func (c *call) replace(
 	if err := files.Replace(c.dir.crt(name), p.CertPEM()); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.out, "Replaced %s, now valid until %s.\n", c.dir.crt(name), end(p))
+	fmt.Fprintf(c.out, "Replaced %s, now valid until %s. Its key is the same.\n", c.dir.crt(name),
+		end(p))
 	return nil
 }
 
