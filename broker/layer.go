@@ -67,6 +67,15 @@ type Transport struct {
 	// Username, if it is not empty, replaces the user name in CONNECT, as use_identity_as_username
 	// does in Mosquitto.
 	Username string
+	// Certificate is nil unless a broker has verified the client's certificate itself.
+	Certificate *Certificate `json:",omitempty"`
+}
+
+// Certificate has further facts about the certificate of a client.
+type Certificate struct {
+	Issuer  string // It has the form of RFC 2253.
+	Expires time.Time
+	Key     string // This is the SHA-256 of its SubjectPublicKeyInfo, in hexadecimal.
 }
 
 // handshaker is a net.Conn with a handshake before CONNECT. A *tls.Conn is one.

@@ -220,6 +220,7 @@ func (s *Listening) UseKeys(path string, text []byte) error {
 			ls.fileChanges.Add(1)
 		}
 	}
+	s.verifyClientsSoon()
 	return nil
 }
 
@@ -413,6 +414,9 @@ func (ls *layerStack) verify(nc net.Conn) error {
 			}
 		case *tlsconn.Conn:
 			err = ls.certs.Verify(c.ConnectionState())
+			if _, isUnknown := errors.AsType[*certs.NoListError](err); isUnknown {
+				err = fmt.Errorf("%w: %w", err, mqtt.ServerUnavailable)
+			}
 		}
 		below, ok := nc.(interface{ NetConn() net.Conn })
 		if err != nil || !ok {
@@ -492,6 +496,9 @@ func describeTLS(t *broker.Transport, l *config.Listener, s tls.ConnectionState)
 	// an error means that the certificate has only other names, which is fine
 	t.CommonName, _ = certs.CommonName(cert)
 	t.Fingerprint = certs.Fingerprint(cert)
+	t.Certificate = &broker.Certificate{
+		Issuer: certs.Issuer(cert), Expires: cert.NotAfter, Key: certs.KeyFingerprint(cert),
+	}
 	t.Names = append(append([]string(nil), cert.DNSNames...), cert.EmailAddresses...)
 	for _, u := range cert.URIs {
 		t.Names = append(t.Names, u.String())

@@ -59,7 +59,8 @@ type HTTPServer interface {
 
 // Listening is the part of a server that accepts connections: the sockets, and the layers between
 // them and MQTT or HTTP. It has a goroutine for each socket, one that checks once a day whether
-// certificates expire soon, and those that watch the files of certificates.
+// certificates expire soon and verifies the connected clients after a change, and those that watch
+// the files of certificates.
 type Listening struct {
 	o      Options
 	keyLog io.Writer
@@ -68,6 +69,9 @@ type Listening struct {
 	opened    []config.Listener                 // as configured when they were opened
 	inForce   atomic.Pointer[[]config.Listener] // as configured now; nil before Open
 	listeners []*openListener                   // the sockets of opened
+
+	// filesChanged has a value while the connected clients are still to be verified.
+	filesChanged chan struct{}
 
 	done      chan struct{} // closed by Close
 	running   sync.WaitGroup
@@ -80,7 +84,7 @@ func New(o Options) *Listening {
 	if o.Shared == nil {
 		o.Shared = files.Alone{}
 	}
-	return &Listening{o: o, done: make(chan struct{})}
+	return &Listening{o: o, done: make(chan struct{}), filesChanged: make(chan struct{}, 1)}
 }
 
 // Prepare implements part.Part. It reads the files of TLS again and takes new options. It neither
@@ -111,6 +115,18 @@ func (s *Listening) use(cfg *config.Config, layers []*layerStack) {
 			}
 			s.o.Broker.ReconfigureListener(l, o)
 		}
+	}
+	if len(s.allLayers()) > 0 {
+		s.verifyClientsSoon()
+	}
+}
+
+// verifyClientsSoon disconnects the clients whose certificates or keys the files in force refuse.
+// It does not wait for that, because each certificate costs the check of a signature.
+func (s *Listening) verifyClientsSoon() {
+	select {
+	case s.filesChanged <- struct{}{}:
+	default:
 	}
 }
 
@@ -282,6 +298,7 @@ func (s *Listening) watchCertificates() {
 			}
 			ls.fileChanges.Add(1)
 			s.o.Broker.RecheckLogins()
+			s.verifyClientsSoon()
 			s.o.Log.Log(context.Background(), mosqlog.LevelInformation,
 				fmt.Sprintf("listener %s: the new TLS files are active.", place))
 			s.reportExpiries(time.Now())
@@ -301,6 +318,8 @@ func (s *Listening) watchCertificates() {
 			select {
 			case now := <-t.C:
 				s.reportExpiries(now)
+			case <-s.filesChanged:
+				s.o.Broker.VerifyConnections()
 			case <-s.done:
 				return
 			}

@@ -364,6 +364,10 @@ func (l *clients) rowOf(c *candidate) Client {
 	if c.client != nil {
 		out.Address = cmp.Or(addressOf(c.client.RemoteAddr), "unix")
 		out.KeepAlive = c.client.KeepAlive
+		if t := c.client.Transport; t != nil && t.Certificate != nil {
+			out.CertificateIssuer = t.Certificate.Issuer
+			out.CertificateExpires = t.Certificate.Expires.UTC()
+		}
 		return out
 	}
 	out.Expires = c.away.Expires.UTC()

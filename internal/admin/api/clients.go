@@ -37,6 +37,9 @@ type Client struct {
 	Version    string    `json:"version,omitempty" doc:"the MQTT version"`
 	KeepAlive  uint16    `json:"keep_alive,omitempty" doc:"in seconds"`
 
+	CertificateIssuer  string    `json:"certificate_issuer,omitempty" doc:"the CA that has signed the certificate of a connected client"`
+	CertificateExpires time.Time `json:"certificate_expires,omitzero" doc:"when that certificate expires"`
+
 	LastSeen    time.Time `json:"last_seen,omitzero" doc:"when an offline client was last heard, if that is known; after a keep alive timeout it is before since"`
 	LastAddress string    `json:"last_address,omitempty" doc:"of an offline client, if it is known"`
 
@@ -174,6 +177,8 @@ type Transport struct {
 	Offer       *broker.Offer `json:"-"`
 	Forwarded   bool          `json:"forwarded,omitempty" doc:"the address was reported by a proxy, or is that of a proxy"`
 	Username    string        `json:"username,omitempty" doc:"the username from the certificate or the key"`
+
+	Certificate *broker.Certificate `json:"-"` // Client has its issuer and its expiry.
 }
 
 // Subscription is a subscription of a client.

@@ -230,6 +230,10 @@ func printOrigin(fact func(name, format string, values ...any), c *api.ClientDet
 		}
 		fact("TLS", "%s, %s%s", t.TLS, t.Cipher, proof)
 	}
+	if hasCertificate(c.Client) {
+		fact("certificate", "issued by %s, valid until %s", printable(c.CertificateIssuer),
+			certificateExpiry(&c.Client))
+	}
 }
 
 func printSubscriptions(out *sheet, c *api.ClientDetail) {

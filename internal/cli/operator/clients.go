@@ -43,7 +43,8 @@ var orders = []string{
 // clients returns the command "unio clients".
 func (t *target) clients() *cobra.Command {
 	s := &selection{sort: "id", limit: 100, columns: pick("CLIENT", "STATE", "FOR", machineName,
-		"USER", "ADDRESS", "IN/S", "OUT/S", "QUEUED", "DROPPED", whyItLeft), withGone: true}
+		"USER", "ADDRESS", issuerName, expiryName, "IN/S", "OUT/S", "QUEUED", "DROPPED",
+		whyItLeft), withGone: true}
 	var mountPoint string
 	cmd := &cobra.Command{
 		Use:   "clients [ID] [--state STATE] [--sort ORDER] [-q TEXT] [OPTION...]",
@@ -303,6 +304,9 @@ func (s *selection) print(cmd *cobra.Command, all []json.RawMessage, total int) 
 	}
 	shown := withOrder(s.columns, strings.TrimPrefix(s.sort, "-"))
 	shown = slices.DeleteFunc(slices.Clone(shown), func(c column) bool {
+		if c.name == issuerName || c.name == expiryName {
+			return !slices.ContainsFunc(rows, hasCertificate)
+		}
 		return c.name == whyItLeft && !away || c.name == machineName && !hasMachine(rows)
 	})
 	tab := tableOf(shown, rows)

@@ -37,6 +37,8 @@ var columns = []column{
 	{"ADDRESS", "address", func(c *api.Client) cell {
 		return text(cmp.Or(c.Address, c.LastAddress))
 	}},
+	{issuerName, "", func(c *api.Client) cell { return text(c.CertificateIssuer) }},
+	{expiryName, "", func(c *api.Client) cell { return text(certificateExpiry(c)) }},
 	{"IN/S", "rate_in", func(c *api.Client) cell { return number(rate(c.Traffic.ReceivedRate)) }},
 	{"OUT/S", "rate_out", func(c *api.Client) cell { return number(rate(c.Traffic.SentRate)) }},
 	{"RECEIVED", "received", func(c *api.Client) cell {
@@ -65,6 +67,22 @@ const machineName = "MACHINE"
 
 func hasMachine(all []api.Client) bool {
 	return slices.ContainsFunc(all, func(c api.Client) bool { return c.Node != "" })
+}
+
+// These are the columns about certificates. A list has them only if one of its clients has one.
+const (
+	issuerName = "ISSUER"
+	expiryName = "VALID UNTIL"
+)
+
+func hasCertificate(c api.Client) bool { return !c.CertificateExpires.IsZero() }
+
+// certificateExpiry returns the day on which a client's certificate expires, or "".
+func certificateExpiry(c *api.Client) string {
+	if !hasCertificate(*c) {
+		return ""
+	}
+	return c.CertificateExpires.Format(time.DateOnly)
 }
 
 // pick returns the columns with these names.

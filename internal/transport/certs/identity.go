@@ -31,6 +31,20 @@ func Fingerprint(cert *x509.Certificate) string {
 	return hex.EncodeToString(sum[:])
 }
 
+// KeyFingerprint is Fingerprint for the certificate's public key, which a renewal keeps.
+func KeyFingerprint(cert *x509.Certificate) string {
+	sum := sha256.Sum256(cert.RawSubjectPublicKeyInfo)
+	return hex.EncodeToString(sum[:])
+}
+
+// Issuer returns the certificate's issuer in the form of Subject.
+func Issuer(cert *x509.Certificate) string {
+	if issuer, err := distinguishedName(cert.RawIssuer); err == nil {
+		return issuer
+	}
+	return cert.Issuer.String()
+}
+
 var oidCommonName = asn1.ObjectIdentifier{2, 5, 4, 3}
 
 // CommonName returns the first common name of the subject, which use_identity_as_username makes the

@@ -142,12 +142,8 @@ func (l *loader) noteCertificate(use Use, option, file string, c *x509.Certifica
 	if err != nil {
 		subject = c.Subject.String()
 	}
-	issuer, err := distinguishedName(c.RawIssuer)
-	if err != nil {
-		issuer = c.Issuer.String()
-	}
 	l.infos = append(l.infos, Info{
-		Use: use, File: file, Subject: subject, Issuer: issuer,
+		Use: use, File: file, Subject: subject, Issuer: Issuer(c),
 		Serial:    fmt.Sprintf("%X", c.SerialNumber),
 		NotBefore: c.NotBefore, NotAfter: c.NotAfter, DNSNames: c.DNSNames,
 		Fingerprint: Fingerprint(c),

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
+	"slices"
 	"time"
 )
 
@@ -223,6 +224,11 @@ func (l *revocationList) current(now time.Time) bool {
 		(l.list.NextUpdate.IsZero() || !now.After(l.list.NextUpdate))
 }
 
+// A NoListError means that no current list says whether a certificate is revoked.
+type NoListError struct{ text string }
+
+func (e *NoListError) Error() string { return e.text }
+
 // check looks for the certificates of a verified chain in the lists. For the first one, the
 // client's, there must be a current list; see the package documentation.
 func (r *revocation) check(chain []*x509.Certificate, now time.Time) error {
@@ -234,12 +240,13 @@ func (r *revocation) check(chain []*x509.Certificate, now time.Time) error {
 			break // c is the trust anchor
 		}
 		lists := r.from(issuer)
-		checked := false
+		checked := slices.ContainsFunc(lists,
+			func(l *revocationList) bool { return l.current(now) })
 		for _, list := range lists {
-			if !list.current(now) {
+			// Without a current list the client is refused anyway, and a revocation says more.
+			if !list.current(now) && (checked || i > 0) {
 				continue
 			}
-			checked = true
 			if list.serials[serialKey(c.SerialNumber)] {
 				return fmt.Errorf(
 					"the certificate of %q, serial number %X, is revoked (crlfile %s)", c.Subject,
@@ -249,13 +256,13 @@ func (r *revocation) check(chain []*x509.Certificate, now time.Time) error {
 		switch {
 		case checked || i > 0:
 		case len(lists) > 0:
-			return fmt.Errorf(
+			return &NoListError{fmt.Sprintf(
 				"the revocation list of %q is expired or not yet valid: renew crlfile %s",
-				issuer.Subject, r.file)
+				issuer.Subject, r.file)}
 		default:
-			return fmt.Errorf(
+			return &NoListError{fmt.Sprintf(
 				"crlfile %s has no revocation list of %q, which signed the client's certificate",
-				r.file, issuer.Subject)
+				r.file, issuer.Subject)}
 		}
 	}
 	return nil

@@ -34,6 +34,8 @@ export function Connection({ of: c }: { of: Detail }) {
           ['Mount point', c.mount_point],
           ['TLS', t?.tls && `${t.tls}, ${t.cipher}`],
           ['Certificate', t?.subject],
+          ['Issued by', c.certificate_issuer],
+          ['Valid until', c.certificate_expires && dateAndTime(c.certificate_expires)],
           ['PSK identity', t?.psk_identity],
           ...Object.entries(c.attributes ?? {}).map(([name, values]) => [name, values.join(', ')] as const),
         ]}
