@@ -27,11 +27,16 @@ type DeviceEndpoint struct {
 func (o *operation) addEndpoints(d *AddedDevice, wantedHost string) {
 	d.Endpoints = []DeviceEndpoint{}
 	var plain *DeviceEndpoint
-	for _, withTLS := range []bool{false, true} {
-		l := bestListener(o.Config().Listeners, withTLS)
+	all := o.Config().Listeners
+	chosen := []*config.Listener{bestListener(all, false), bestListener(all, true)}
+	if d.Certificate != "" {
+		chosen = []*config.Listener{certificateListener(all)}
+	}
+	for _, l := range chosen {
 		if l == nil {
 			continue
 		}
+		withTLS := l.TLS.On()
 		at := &DeviceEndpoint{Host: wantedHost, Port: l.Port, TLS: withTLS, listener: l.Name()}
 		if wantedHost == "" {
 			at.Host = hostOf(l, o.Config())

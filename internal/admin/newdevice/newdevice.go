@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/access"
+	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/access/explain"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
@@ -33,18 +34,22 @@ type NewDevice struct {
 	Name   string   `json:"name" maxLength:"1000" doc:"the username, and the first level of the device's topics: a letter, and up to 31 letters, digits and _.-"`
 	Topics []string `json:"topics,omitempty" maxItems:"20" doc:"further topic filters that it may publish and subscribe to"`
 	Host   string   `json:"host,omitempty" maxLength:"253" doc:"the name or address at which the device reaches the broker; by default an address of the broker"`
+	Cert   bool     `json:"cert,omitempty" doc:"give it a certificate instead of a password"`
 	Force  bool     `json:"force,omitempty" doc:"create it even if that locks out clients whose usernames are not checked so far, or a backend does not answer whether it has the name"`
 }
 
 // AddedDevice is a login that was just created.
 type AddedDevice struct {
 	Name      string           `json:"name"`
-	Password  string           `json:"password" doc:"shown only now"`
+	Password  string           `json:"password" doc:"shown only now; empty for a device with a certificate"`
 	Topics    []string         `json:"topics" nullable:"false" doc:"the filters that it may use, beginning with its own"`
 	Created   time.Time        `json:"created"`
 	Endpoints []DeviceEndpoint `json:"endpoints" nullable:"false" doc:"at most one with TLS, which comes first, and one without"`
 	Files     []string         `json:"files,omitempty" doc:"the ACL and rules files that have got lines for the device"`
 	Warnings  []string         `json:"warnings" nullable:"false"`
+
+	Certificate string `json:"certificate,omitempty" doc:"in PEM, if cert was set"`
+	Key         string `json:"key,omitempty" doc:"the certificate's private key in PEM, shown only now"`
 }
 
 // passwordLength gives 100 random bits, and is short enough to type.
@@ -83,7 +88,7 @@ type addedBody struct{ Body *AddedDevice }
 
 func (o *operation) add(ctx context.Context, d *NewDevice) (*AddedDevice, error) {
 	admin.Note(ctx, slog.String("user", d.Name), slog.Any("topics", d.Topics),
-		slog.Bool("force", d.Force))
+		slog.Bool("force", d.Force), slog.Bool("cert", d.Cert))
 	if err := d.check(); err != nil {
 		return nil, err
 	}
@@ -91,33 +96,39 @@ func (o *operation) add(ctx context.Context, d *NewDevice) (*AddedDevice, error)
 	if err != nil {
 		return nil, err
 	}
-	beginsChecks := o.acceptsAnyUsername()
+	beginsChecks := !d.Cert && o.acceptsAnyUsername()
 	if beginsChecks && !d.Force {
 		if err := o.checkNobodyIsLockedOut(ctx, d.Name); err != nil {
 			return nil, err
 		}
 	}
 	added := &AddedDevice{
-		Name: d.Name, Password: rand.Text()[:passwordLength], Created: time.Now().UTC(),
+		Name: d.Name, Created: time.Now().UTC(),
 		Topics: append([]string{d.Name + "/#"}, d.Topics...), Warnings: doubts,
 	}
-	hash, err := o.admin.NewHash(ctx, added.Password)
+	clients := o.clientsOf(d)
+	device := &access.Device{Name: d.Name, Filters: added.Topics, Clients: clients}
+	if d.Cert {
+		device.Key, err = o.issueCertificate(added)
+	} else {
+		added.Password = rand.Text()[:passwordLength]
+		device.Hash, err = o.admin.NewHash(ctx, added.Password)
+	}
 	if err != nil {
 		return nil, err
 	}
-	clients := o.clientsOf(d.Name)
-	changedFiles, err := o.Console.AddDevice(&access.Device{
-		Name: d.Name, Hash: hash, Filters: added.Topics, Clients: clients,
-	})
+	changedFiles, err := o.Console.AddDevice(device)
 	if err != nil {
 		return nil, problemOf(err)
 	}
-	// No error may follow, because the password would be lost.
+	// No error may follow, because the password or the key would be lost.
 	added.Files = changedFiles
 	admin.Note(ctx, slog.Any("files", changedFiles))
 	o.addEndpoints(added, d.Host)
 	o.checkRights(added, clients)
-	o.checkMountPoints(added)
+	if !d.Cert {
+		o.checkMountPoints(added)
+	}
 	o.checkOthers(added)
 	if len(clients) > 0 {
 		o.ids.warnOfTakeover(ctx, added, clients[0])
@@ -129,6 +140,10 @@ func (o *operation) add(ctx context.Context, d *NewDevice) (*AddedDevice, error)
 	if !o.Config().Persistence {
 		added.warn("The broker has no persistence, so it forgets this login when it stops.")
 	}
+	if !o.Config().Persistence && d.Cert {
+		added.warn("After that, it accepts the certificate for all topics, even if you have " +
+			"removed the user. Set 'persistence true'.")
+	}
 	return added, nil
 }
 
@@ -138,11 +153,19 @@ func (d *AddedDevice) warn(text string) {
 	}
 }
 
+// CheckName returns what is wrong with the name of a device. A valid one can also name a file.
+func CheckName(name string) error {
+	if !validName.MatchString(name) {
+		return errors.New("expected a name such as kitchen-sensor: a letter, and then up to 31 " +
+			"letters, digits, _, . or -, all in ASCII")
+	}
+	return nil
+}
+
 // check returns what is wrong with a request.
 func (d *NewDevice) check() error {
-	if !validName.MatchString(d.Name) {
-		return admin.Invalid("body.name", "expected a name such as kitchen-sensor: a letter, and "+
-			"then up to 31 letters, digits, _, . or -, all in ASCII")
+	if err := CheckName(d.Name); err != nil {
+		return admin.Invalid("body.name", err.Error())
 	}
 	address, err := netip.ParseAddr(d.Host)
 	isAddress := err == nil && address.Zone() == ""
@@ -159,7 +182,7 @@ func (d *NewDevice) check() error {
 
 // checkNameIsFree returns warnings about the backends that have not told whether they have a name.
 func (o *operation) checkNameIsFree(ctx context.Context, d *NewDevice) (doubts []string, _ error) {
-	if !o.Console.TakesUsers() {
+	if !d.Cert && !o.Console.TakesUsers() {
 		return nil, admin.NewProblem(http.StatusConflict, "no_listener",
 			access.ErrNoListener.Error()+". Create the login where the others are")
 	}
@@ -169,6 +192,10 @@ func (o *operation) checkNameIsFree(ctx context.Context, d *NewDevice) (doubts [
 	}
 	const effect = "A user with the same name there would be locked out, or confined like the device"
 	doubts = []string{}
+	if d.Cert { // Each such device would get a warning about its own listener.
+		found.Unasked = slices.DeleteFunc(found.Unasked,
+			func(backend string) bool { return backend == auth.TransportName })
+	}
 	if len(found.Unasked) > 0 {
 		doubts = append(doubts, fmt.Sprintf("These backends cannot be asked whether they have the "+
 			"name %s: %s. %s.", d.Name, strings.Join(found.Unasked, ", "), effect))
@@ -194,6 +221,8 @@ func problemOf(err error) error {
 			WithField("body.name")
 	case errors.Is(err, access.ErrRulesFull):
 		return admin.NewProblem(http.StatusConflict, "too_many", err.Error())
+	case errors.Is(err, access.ErrOldNodes):
+		return admin.NewProblem(http.StatusConflict, "old_nodes", err.Error())
 	case admin.Disagreement(err) != nil:
 		return admin.Disagreement(err)
 	case isOfFile:

@@ -46,15 +46,22 @@ func clientAt(l *config.Listener, name string) *broker.Client {
 	return c
 }
 
-// clientsOf returns a device as a client of each listener that takes its password, and at which its
+// clientsOf returns a device as a client of each listener that takes its login, and at which its
 // topics have their own names.
-func (o *operation) clientsOf(name string) (clients []*broker.Client) {
+func (o *operation) clientsOf(d *NewDevice) (clients []*broker.Client) {
 	listeners := o.Config().Listeners
 	for i := range listeners {
 		l := &listeners[i]
-		if takesPasswords(l) && l.MountPoint == "" && o.Access.Authenticator.TakesExtra(l.Name()) {
-			clients = append(clients, clientAt(l, name))
+		c := clientAt(l, d.Name)
+		switch {
+		case d.Cert && takesCertificates(l):
+			c.Transport.CommonName, c.Transport.Username = d.Name, d.Name
+		case d.Cert || !takesPasswords(l) || l.MountPoint != "":
+			continue
+		case !o.Access.Authenticator.TakesExtra(l.Name()):
+			continue
 		}
+		clients = append(clients, c)
 	}
 	return clients
 }
@@ -67,10 +74,14 @@ func takesPasswords(l *config.Listener) bool {
 // checkFirstMessage warns if the snippets of an endpoint would be denied. Unlike checkRights, it
 // also asks the backends that have ACLs.
 func (o *operation) checkFirstMessage(d *AddedDevice, at *DeviceEndpoint) {
-	answer, err := o.decide(explain.Question{
+	question := explain.Question{
 		Action: "publish", Topic: stateTopic(d.Name), ClientID: d.Name, Username: d.Name,
 		Listener: at.listener, TLS: at.TLS, CleanStart: true,
-	})
+	}
+	if d.Certificate != "" {
+		question.CommonName = d.Name
+	}
+	answer, err := o.decide(question)
 	if err != nil || !answer.Allow {
 		d.warn(fmt.Sprintf("Other rules may keep %s from publishing to %s at port %d.%s",
 			d.Name, stateTopic(d.Name), at.Port, findTheRule))

@@ -21,8 +21,8 @@ type DeviceSnippet struct {
 	Text  string `json:"text"`
 }
 
-// templates has a file for each kind. A line that begins with one of the conditions of render is
-// only there if that holds, and a word such as @HOST@ stands for a value. Package text/template
+// templates has a file for each kind. A line that begins with conditions of render is only
+// there if all hold, and a word such as @HOST@ stands for a value. Package text/template
 // would keep the linker from dropping unused methods.
 //
 //go:embed snippets
@@ -49,11 +49,20 @@ func Kinds() (names []string) {
 	return names
 }
 
+// TakesCertificate reports whether a kind has a snippet for a device with a certificate. Tasmota's
+// console has no command for one in its usual builds.
+func TakesCertificate(kind string) bool { return kind != "tasmota" }
+
 // snippetsFor returns the snippets for an endpoint. plain is the one without TLS, or nil.
 func snippetsFor(d *AddedDevice, at, plain *DeviceEndpoint) (all []DeviceSnippet) {
 	for _, s := range kinds {
+		if d.Certificate != "" && !TakesCertificate(s.Kind) {
+			continue
+		}
 		target := at
 		switch {
+		case d.Certificate != "" && (s.Kind == "mosquitto_pub" || s.Kind == "python"):
+			s.Help += fmt.Sprintf(" It reads %s.crt and %[1]s.key from the current folder.", d.Name)
 		case !at.TLS:
 		case s.Kind == "tasmota" && tasmotaFingerprint(at.leaf) != "":
 			s.Help += " TLS needs a firmware that has it, as those for the ESP32 do."
@@ -118,28 +127,50 @@ func render(kind string, d *AddedDevice, at *DeviceEndpoint) string {
 		"[plain]": !at.TLS, "[tls]": at.TLS,
 		"[rsa]": fingerprint != "", "[no-rsa]": at.TLS && fingerprint == "",
 		"[ca]": at.CA != "", "[public]": at.TLS && at.CA == "",
+		"[password]": d.Certificate == "", "[cert]": d.Certificate != "",
 	}
 	var text strings.Builder
 	for line := range strings.Lines(string(template)) {
-		first, rest, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
-		holds, isCondition := conditions[first]
-		switch {
-		case !isCondition:
-			text.WriteString(line)
-		case holds:
-			text.WriteString(rest + "\n")
-		}
+		text.WriteString(conditionalLine(line, conditions))
+	}
+	login := fmt.Sprintf("-u %q -P %q", d.Name, d.Password)
+	if d.Certificate != "" {
+		login = fmt.Sprintf("--cert %q --key %q", d.Name+".crt", d.Name+".key")
 	}
 	ca := strings.TrimSpace(at.CA)
 	if ca == "" {
 		ca = "THE ROOT CERTIFICATE IN PEM"
 	}
-	return strings.NewReplacer(
+	values := []string{
 		"@NAME@", d.Name, "@PASSWORD@", d.Password, "@TOPIC@", stateTopic(d.Name),
-		"@HOST@", at.Host, "@PORT@", strconv.Itoa(int(at.Port)), "@CA@", ca,
-		"@CA_IN_YAML@", strings.ReplaceAll(ca, "\n", "\n    "), "@CA_IN_JSON@", strconv.Quote(ca),
+		"@HOST@", at.Host, "@PORT@", strconv.Itoa(int(at.Port)), "@LOGIN_OPTIONS@", login,
 		"@CA_BY_ECHO@", echoCommands(ca, "unio-ca.crt"), "@FINGERPRINT@", fingerprint,
-	).Replace(text.String())
+	}
+	values = slices.Concat(values, pemValues("CA", ca), pemValues("CERT", d.Certificate),
+		pemValues("KEY", d.Key))
+	return strings.NewReplacer(values...).Replace(text.String())
+}
+
+// conditionalLine returns a line of a template without its conditions, or "" if one does not hold.
+func conditionalLine(line string, conditions map[string]bool) string {
+	first, rest, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
+	holds, isCondition := conditions[first]
+	switch {
+	case !isCondition:
+		return line
+	case !holds:
+		return ""
+	}
+	return conditionalLine(rest+"\n", conditions)
+}
+
+// pemValues returns the words that stand for a PEM block in templates, each followed by its value.
+func pemValues(word, block string) []string {
+	block = strings.TrimSpace(block)
+	return []string{
+		"@" + word + "@", block, "@" + word + "_IN_JSON@", strconv.Quote(block),
+		"@" + word + "_IN_YAML@", strings.ReplaceAll(block, "\n", "\n    "),
+	}
 }
 
 // echoCommands returns commands that write a PEM block to a file in both sh and cmd, because the

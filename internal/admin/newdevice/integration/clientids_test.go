@@ -163,9 +163,15 @@ func TestANameThatIsTheIDOfAnotherClientIsReported(t *testing.T) {
 
 func startCluster(t *testing.T, lines ...string) (nodes []*site) {
 	t.Helper()
+	return startClusterWith(t, func() []string { return lines })
+}
+
+// startClusterWith calls lines once for each node.
+func startClusterWith(t *testing.T, lines func() []string) (nodes []*site) {
+	t.Helper()
 	members := nodetest.NewCluster(t)
 	for range 3 {
-		c := nodetest.OnPort(t, append([]string{"allow_anonymous true"}, lines...)...)
+		c := nodetest.OnPort(t, append([]string{"allow_anonymous true"}, lines()...)...)
 		testenv.WriteFile(t, c.Dir+"/acl", "topic readwrite #\n")
 		members.Add(t, c)
 		nodes = append(nodes, run(t, c))

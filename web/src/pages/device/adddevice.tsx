@@ -26,11 +26,12 @@ export function AddDevice() {
   const [name, setName] = useState('')
   const [topics, setTopics] = useState('')
   const [host, setHost] = useState(knownHost)
+  const [cert, setCert] = useState(false)
   const [force, setForce] = useState(false)
   const add = useMutation({
     mutationFn: () =>
-      body(api.POST('/api/v1/devices', { body: { name, host, force, topics: topics.split('\n').filter(Boolean) } })),
-    gcTime: 0, // The answer has the password.
+      body(api.POST('/api/v1/devices', { body: { name, host, cert, force, topics: topics.split('\n').filter(Boolean) } })),
+    gcTime: 0, // The answer has the password or the key.
   })
   const startAgain = () => {
     add.reset()
@@ -84,6 +85,7 @@ export function AddDevice() {
               onChange={(e) => setHost(e.target.value)}
             />
           </Field>
+          <Check label="Give it a certificate instead of a password" checked={cert} onChange={setCert} />
           {add.error && <RequestError error={add.error} />}
           {(force || Problem.is(add.error, 'would_lock_out')) && (
             <Check label="Add it anyway, and lock them out" checked={force} onChange={setForce} />

@@ -8,13 +8,17 @@ import { Lines } from '../../ui/lines'
 import { Panel } from '../../ui/panel'
 import { save } from '../../ui/save'
 
+// download returns a button that saves a file, or nothing if the file has no text.
+function download(name: string, text: string | undefined) {
+  return text && <Button onClick={() => save(name, new Blob([text]))}>Download {name}</Button>
+}
+
 // Paste shows the settings of a new device, and the same as a snippet for its kind.
 export function Paste({ device }: { device: Schemas['AddedDevice'] }) {
   const [tls, setTLS] = useState(true)
   const [kind, setKind] = useState('mosquitto_pub')
   const endpoint = device.endpoints.find((e) => e.tls === tls) ?? device.endpoints[0]
   const snippet = endpoint?.snippets.find((s) => s.kind === kind)
-  const ca = endpoint?.ca
   return (
     <>
       <Panel
@@ -26,16 +30,11 @@ export function Paste({ device }: { device: Schemas['AddedDevice'] }) {
             ['Address', endpoint?.host],
             ['Port', endpoint && `${endpoint.port}${endpoint.tls ? ' (TLS)' : ''}`],
             ['Username', device.name],
-            ['Password, shown only now', <code key="password">{device.password}</code>],
+            ['Password, shown only now', device.password && <code key="password">{device.password}</code>],
+            ['Certificate', download(`${device.name}.crt`, device.certificate)],
+            ['Key, available only now', download(`${device.name}.key`, device.key)],
             ['Topics', device.topics.join(', ')],
-            [
-              'CA certificate',
-              ca && (
-                <Button key="ca" onClick={() => save('unio-ca.crt', new Blob([ca]))}>
-                  Download
-                </Button>
-              ),
-            ],
+            ['CA certificate', download('unio-ca.crt', endpoint?.ca)],
           ]}
         />
         {device.warnings.map((warning) => (
