@@ -35,8 +35,8 @@ var (
 	ErrLinesStay  = errors.New("the login is deleted, but not the device's lines")
 	ErrRulesFull  = errors.New("the console's rules are full. For many devices, one rule does: " +
 		"allow read,write topic=%u/#")
-	ErrOldNodes = errors.New("some nodes of the cluster run release 0.6.0, which would accept the " +
-		"certificate after its removal: upgrade all nodes first")
+	ErrOldNodes = errors.New("some nodes of the cluster run release 0.6.0, which would accept " +
+		"the certificate after its removal: upgrade all nodes first")
 	ErrNoListener = errors.New("no listener takes users from the console: the listeners have " +
 		"several password files, or only other authentication")
 )
@@ -67,7 +67,7 @@ type managed struct {
 	// Removed has the names that have had a user, and have none now. It is sorted.
 	Removed []string `json:"removed,omitempty"`
 	// Keys has the SHA-256 of the public key of each user with a certificate. The entry stays with
-	// an empty value when the certificate ends, so that a later user of the name does not revive it.
+	// an empty value when the certificate ends, so that no later user of the name revives it.
 	Keys map[string]string `json:"keys,omitempty"`
 	// SpentSecrets names the secrets of first logins that must not be used any more.
 	SpentSecrets []string `json:"spent_secrets,omitempty"`

@@ -67,7 +67,7 @@ func (c *Console) RefusesName(client *broker.Client, backend string) (why string
 }
 
 // RefusesCertificate returns why a client may not log in with its certificate, or "". The name of a
-// user with a certificate belongs to one key. It is the key, so that the certificate can be renewed.
+// user with a certificate belongs to one key, which a renewal of the certificate keeps.
 func (c *Console) RefusesCertificate(client *broker.Client) (why string) {
 	t := client.Transport
 	if client.Tenant != nil || t == nil {
@@ -97,7 +97,7 @@ func (c *Console) hasOldNodes() bool {
 }
 
 // settleNames ends a change of the Document. A name that has a user is not removed, and a password
-// replaces a certificate. The lines by which release 0.6.0 refuses a name become entries of Removed.
+// replaces a certificate. The names that lines of release 0.6.0 refuse are added to Removed.
 func (c *Console) settleNames(m *managed, hasOldNodes bool) error {
 	passwords, err := auth.ParsePasswords(ConsoleFile, []byte(m.Users))
 	if err != nil {

@@ -147,7 +147,7 @@ func (p *Part) createUsers(s secret) error {
 	return err
 }
 
-// warnOfJoinedLogins names the lines that seem to have several logins, and the command to mend that.
+// warnOfJoinedLogins names the lines that seem to have several logins, and a command to mend it.
 func (p *Part) warnOfJoinedLogins(s secret, command string) {
 	for _, l := range s.logins {
 		if furtherLogin.MatchString(l.password) {

@@ -48,7 +48,8 @@ func (s secret) checkQuotes() error {
 	for _, l := range s.logins {
 		if strings.ContainsAny(l.name, `"'`) {
 			return fmt.Errorf("line %d: expected NAME:PASSWORD without quotes around it or in the "+
-				"name. Remove them: a list in a Compose file, and --env-file, pass quotes on", l.line)
+				"name. Remove them: a list in a Compose file, and --env-file, pass quotes on",
+				l.line)
 		}
 	}
 	return nil

@@ -98,9 +98,10 @@ func (s *site) addWithCertificate(name string) *pki.Pair {
 
 // show connects with a certificate, and returns an error unless the broker accepts it.
 func (s *site) show(address string, p *pki.Pair, connect mqtt.Connect) (*servertest.Client, error) {
+	shown := tls.Certificate{Certificate: [][]byte{p.Cert.Raw}, PrivateKey: p.Key}
 	conn, err := tls.Dial("tcp", address, &tls.Config{
 		InsecureSkipVerify: true, // These tests are about the client's certificate.
-		Certificates:       []tls.Certificate{{Certificate: [][]byte{p.Cert.Raw}, PrivateKey: p.Key}},
+		Certificates:       []tls.Certificate{shown},
 	})
 	if err != nil {
 		return nil, err
