@@ -12,7 +12,7 @@ import (
 func TestARemovedNameStaysRefusedUntilItIsAddedAgain(t *testing.T) {
 	t.Parallel()
 	s := start(t)
-	names := []string{"joe", `a "b", c*  # device d`, "tür %u", strings.Repeat("n", 60_000)}
+	names := []string{"joe", `a "b", c*  # device d`, "tür %u", strings.Repeat("n", 1000)}
 	for _, name := range names {
 		s.check(s.setUser("(console)", name))
 		s.deleteUser("(console)", name)

@@ -30,7 +30,9 @@ export function AddDevice() {
   const [force, setForce] = useState(false)
   const add = useMutation({
     mutationFn: () =>
-      body(api.POST('/api/v1/devices', { body: { name, host, cert, force, topics: topics.split('\n').filter(Boolean) } })),
+      body(
+        api.POST('/api/v1/devices', { body: { name, host, cert, force, topics: topics.split('\n').filter(Boolean) } }),
+      ),
     gcTime: 0, // The answer has the password or the key.
   })
   const startAgain = () => {
