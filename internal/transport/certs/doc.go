@@ -5,8 +5,8 @@
 // in mosquitto.conf. [Source.Config] returns one *tls.Config for the whole life of the listener.
 // Each handshake uses the files that are in force at that moment. [Source.Reload] reads all files
 // again and then puts them in force together. If anything is wrong with them, it returns an error,
-// and the old ones stay in force. Existing connections do not change. [Source.Watch] reloads by
-// itself when the files change.
+// and the old ones stay in force. [Source.Verify] checks an existing connection against them.
+// [Source.Watch] reloads by itself when the files change.
 //
 //	source, err := certs.Open(certs.Options{CertFile: "server.pem", KeyFile: "server.key"})
 //	...

@@ -247,11 +247,15 @@ func (r *revocation) check(chain []*x509.Certificate, now time.Time) error {
 			if !list.current(now) && (checked || i > 0) {
 				continue
 			}
-			if list.serials[serialKey(c.SerialNumber)] {
-				return fmt.Errorf(
-					"the certificate of %q, serial number %X, is revoked (crlfile %s)", c.Subject,
-					c.SerialNumber, r.file)
+			if !list.serials[serialKey(c.SerialNumber)] {
+				continue
 			}
+			where := "crlfile " + r.file
+			if !checked {
+				where += ", whose list is expired or not yet valid"
+			}
+			return fmt.Errorf("the certificate of %q, serial number %X, is revoked (%s)", c.Subject,
+				c.SerialNumber, where)
 		}
 		switch {
 		case checked || i > 0:
