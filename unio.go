@@ -264,6 +264,7 @@ func (s *Server) make() {
 	}
 	s.review = access.NewReview(log, b, s.access)
 	s.console = access.NewConsole(s.review, s.alone)
+	s.console.Level, s.access.Screen = s.cluster.Level, s.console
 	s.observer.TellDenials(s.access.Why)
 	s.operators = accounts.New(s.access.UseOperators, s.cluster.Files)
 	budgets := new(metering.Accounts)

@@ -125,6 +125,9 @@ func (m *member) relayTo(ctx context.Context, c *conn, node uint64, frame []byte
 		return err
 	}
 	c.startProxy(proxy)
+	if c.b.rechecks.Load() != in.rechecks { // VerifyConnections may have missed the client.
+		c.closeUnlessVerified()
+	}
 	return relay.ErrForwarded
 }
 

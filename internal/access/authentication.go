@@ -37,6 +37,8 @@ type Access struct {
 
 	// Tenants must be set before a configuration with tenants is used.
 	Tenants auth.Tenants
+	// Screen refuses the names that the Console has removed. It may be nil.
+	Screen auth.Screen
 	// Policies is nil without things: see UsePolicies.
 	Policies Policies
 	// Reserved reports whether the device services refuse a client's message. It may be nil.
@@ -154,7 +156,7 @@ func (a *Access) Close(context.Context) error {
 func (a *Access) use(s *security, build *wiring.Build) {
 	build.Keep()
 	s.auth.Guard, s.auth.Decided = a.forClients(), a.decided
-	s.auth.Skipped = a.skippedRules
+	s.auth.Skipped, s.auth.Screen = a.skippedRules, a.Screen
 	a.program.ask(&s.auth)
 	s.auth.Extra, s.auth.Tenants, s.auth.Policies = a.extra, a.Tenants, a.Policies
 	a.takesExtra.Store(s.offerExtra())

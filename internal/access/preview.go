@@ -55,7 +55,7 @@ func (c *Console) LocksOut(cfg *config.Config) (func(*broker.Client, bool) strin
 			return nil, err
 		}
 	}
-	s.auth.Gate = a.Gate
+	s.auth.Gate, s.auth.Screen = a.Gate, c
 	s.offerExtra()
 	next := auth.New(s.auth)
 	return func(client *broker.Client, sendsNoPassword bool) string {
@@ -90,7 +90,7 @@ func (c *Console) UserNames(cfg *config.Config) (names []string, failures error)
 		}
 		names = append(names, users.Names()...)
 	}
-	add(auth.ParsePasswords(ConsoleFile, []byte(c.Users())))
+	names = c.Names()
 	open := c.review.access.dynamic.opener()
 	for _, l := range cfg.Listeners {
 		if l.PasswordFile != "" {

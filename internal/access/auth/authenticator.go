@@ -45,6 +45,9 @@ type Options struct {
 	// Extra are users who count as if the password file had them last. nil: none.
 	Extra *Passwords
 
+	// Screen may be nil.
+	Screen Screen
+
 	// Tenants may be nil if no listener has any.
 	Tenants Tenants
 	// Policies is nil without things.
@@ -178,6 +181,9 @@ func (a *Authenticator) Valid(c *broker.Client) bool {
 	l := g.listenerOf(c)
 	p := proofOf(c)
 	if !p.fits(l) || c.Tenant != nil && (l.Tenants.Kind == "" || !g.Tenants.Active(c.Tenant)) {
+		return false
+	}
+	if g.screen(c, p.backend) != "" {
 		return false
 	}
 	if p.backend == "" {

@@ -279,6 +279,9 @@ func (g *generation) judge(
 		}
 	}
 	if d.Allowed {
+		d.overrule(g.screen(c, d.proof.backend))
+	}
+	if d.Allowed {
 		g.fetchACL(ctx, c, d)
 	}
 	if d.Allowed && g.Policies != nil {

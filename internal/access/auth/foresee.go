@@ -30,10 +30,15 @@ func (a *Authenticator) Foresee(c *broker.Client) (d *Decision, decides string) 
 			return nil, b.Name()
 		}
 		if d.add(b.Name(), answer, nil) {
-			return d, ""
+			break
 		}
 	}
-	l.conclude(d, c)
+	if !d.Allowed && d.Code == 0 {
+		l.conclude(d, c)
+	}
+	if d.Allowed && g.Screen != nil {
+		d.overrule(g.Screen.RefusesName(c, d.proof.backend))
+	}
 	return d, ""
 }
 

@@ -106,11 +106,10 @@ func (s *Sources) users(_ context.Context, q *fileUsersQuery) (*fileUsers, error
 		if i < firstFile {
 			continue
 		}
-		p, err := s.passwords(file)
+		names, err := s.userNames(file)
 		if err != nil {
 			return nil, userProblem(err)
 		}
-		names := p.Names()
 		if i == firstFile {
 			names = names[sort.SearchStrings(names, lastName+"\x00"):]
 		}
@@ -125,12 +124,16 @@ func (s *Sources) users(_ context.Context, q *fileUsersQuery) (*fileUsers, error
 	return out, nil
 }
 
-// passwords returns the users of a file.
-func (s *Sources) passwords(file string) (*auth.Passwords, error) {
+// userNames returns the users of a file, sorted.
+func (s *Sources) userNames(file string) ([]string, error) {
 	if file == access.ConsoleFile {
-		return auth.ParsePasswords(file, []byte(s.Console.Users()))
+		return s.Console.Names(), nil
 	}
-	return s.Access.CurrentUsers(file)
+	users, err := s.Access.CurrentUsers(file)
+	if err != nil {
+		return nil, err
+	}
+	return users.Names(), nil
 }
 
 func (s *Sources) setUser(ctx context.Context, a *admin.API, in *newFileUser) error {
