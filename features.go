@@ -12,6 +12,7 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/aclrefresh"
 	"github.com/uniomq/unio/internal/admin/api"
+	"github.com/uniomq/unio/internal/admin/bulk"
 	"github.com/uniomq/unio/internal/admin/crash"
 	"github.com/uniomq/unio/internal/admin/exposure"
 	"github.com/uniomq/unio/internal/admin/learnapi"
@@ -70,6 +71,8 @@ type services struct {
 	ownsProcess func() bool
 	// latestProblems is api.Operations.LatestProblems, which is made after the features.
 	latestProblems func() []api.Finding
+	// operations returns those of the admin API, once it serves.
+	operations func() *api.Operations
 	// tpmFailures is transport.Listening.TPMFailures for all listeners.
 	tpmFailures func(fn func(listener string, err error))
 
@@ -251,7 +254,11 @@ func streamsFeature(v *services) feature {
 	v.streams = stream.New(stream.Options{
 		Catalog: v.catalog, Nodes: v.nodes, Budgets: v.budgets,
 	})
-	f := streams.Feature{Streams: v.streams, Compile: v.flows.CompileQuery, Tenants: v.tenants}
+	f := streams.Feature{
+		Streams: v.streams, Compile: v.flows.CompileQuery, Tenants: v.tenants,
+		Deletions:       func() *bulk.Undo { return v.operations().Deletions() },
+		EraseLastValues: func(filter string) { v.operations().EraseLastValues(filter) },
+	}
 	return feature{
 		Part:           f,
 		stopped:        f.Stopped,

@@ -315,6 +315,7 @@ func (s *Server) make() {
 		tpmFailures:    s.tpmFailures,
 		checker:        s.learning.Trying(s.access.Judge()),
 		latestProblems: func() []api.Finding { return s.operations.LatestProblems() },
+		operations:     func() *api.Operations { return s.operations },
 	})
 	s.unserved.Served = s.features.servesFor
 	s.features.countStored(s.tenants)

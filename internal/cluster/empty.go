@@ -29,7 +29,7 @@ var bookkeepingTables = []string{
 	format.BridgeHostTable,
 	format.ClockTable, format.FlowMailboxTable, format.FlowEditTable, format.BridgeMailboxTable,
 	format.BridgeTopicsTable, format.FlowBackfillTable, format.LogTable, format.RetiredTable,
-	format.BridgeTransferTable, format.BridgeMarkTable,
+	format.BridgeTransferTable, format.BridgeMarkTable, format.ErasureTable,
 }
 
 // documentTables have the documents with what operators have created.

@@ -10,8 +10,9 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// A Cut says what a stream may lack of a Selection: its limits have removed messages, it did not
-// have their filter yet, or it has a gap. The zero value means that it has all of them.
+// A Cut says what a stream may lack of a Selection: its limits or an operator have removed
+// messages, it did not have their filter yet, or it has a gap. The zero value means that it has all
+// of them.
 type Cut struct {
 	Before   int64 // The stream is complete from this time on.
 	OnlyQoS0 bool  // Before that, it has all messages that were acknowledged.
@@ -34,10 +35,13 @@ func (r *Reader) Cut(ctx context.Context) (Cut, error) {
 	return l.summary(), err
 }
 
-// GapsSince is Cut for only the gaps that end after a time.
+// GapsSince is Cut for only the gaps and erasures that end after a time.
 func (r *Reader) GapsSince(ctx context.Context, since int64) (Cut, error) {
 	all, err := r.losses(ctx)
 	var later losses
+	if all.erased > since {
+		later.erased = all.erased
+	}
 	for _, gap := range all.gaps {
 		if gap.To > since {
 			later.gaps, later.gapsEnd = append(later.gaps, gap), max(later.gapsEnd, gap.To)
@@ -56,6 +60,7 @@ func (r *Reader) CutBefore(ctx context.Context) (at int64, _ error) {
 type losses struct {
 	cut     int64 // The limits have removed earlier messages.
 	covered int64 // The stream has had the filter since then.
+	erased  int64 // An operator has erased earlier messages.
 	gapsEnd int64
 	gaps    []coverage.Gap
 }
@@ -63,8 +68,8 @@ type losses struct {
 func (l *losses) summary() Cut {
 	hasAnyQoS := slices.ContainsFunc(l.gaps, func(g coverage.Gap) bool { return !g.OnlyQoS0 })
 	return Cut{
-		Before:   max(l.cut, l.covered, l.gapsEnd),
-		OnlyQoS0: len(l.gaps) > 0 && !hasAnyQoS && l.cut == 0 && l.covered == 0,
+		Before:   max(l.cut, l.covered, l.erased, l.gapsEnd),
+		OnlyQoS0: len(l.gaps) > 0 && !hasAnyQoS && l.cut == 0 && l.covered == 0 && l.erased == 0,
 	}
 }
 
@@ -89,6 +94,7 @@ func (r *Reader) losses(ctx context.Context) (l losses, _ error) {
 		a := &answers[i]
 		raise(&l.cut, a.CompleteFrom)
 		raise(&l.covered, a.CoveredFrom)
+		raise(&l.erased, a.ErasedBefore)
 		raise(&l.gapsEnd, a.GapsEnd)
 		l.gaps = append(l.gaps, a.Gaps...)
 	}
@@ -112,7 +118,7 @@ func (p *partition) describeLosses(ctx context.Context, sel *Selection, a *answe
 	dates, missed := p.dates(), p.watch.misses.read()
 	record := p.record.current.Load() // It gets a gap before misses forgets that.
 	since, unsubscribed := record.Unsubscribed(sel.Filter, p.filters, p.mount, dates.Now)
-	a.CoveredFrom = dates.Of(since)
+	a.CoveredFrom, a.ErasedBefore = dates.Of(since), dates.Of(record.Erasures.Before(sel.Filter))
 	for _, gap := range slices.Concat(record.Gaps, unsubscribed, []coverage.Gap{missed}) {
 		gap.From, gap.To, gap.Open = dates.Of(gap.From), dates.Of(gap.To), false
 		gap.From = min(gap.From, gap.To)
@@ -127,7 +133,7 @@ func (p *partition) describeLosses(ctx context.Context, sel *Selection, a *answe
 // completeFrom returns the time from which no limit has removed a message of a filter, or 0 if none
 // ever has.
 func (p *partition) completeFrom(ctx context.Context, filter string) (int64, error) {
-	after, newest := max(p.floor.Load(), p.record.current.Load().LostUpTo), p.log.Size().Newest
+	after, newest := max(p.trimmedUpTo(), p.record.current.Load().LostUpTo), p.log.Size().Newest
 	if p.history != nil {
 		if ready, _ := p.awaitIndex(ctx, newest); !ready {
 			return 0, errIndexing

@@ -12,7 +12,7 @@ import (
 )
 
 // history is the index of a partition with keep: the ordinals of the last messages of each topic.
-// It is only in memory, and is built by one pass over the log. Only partition.maintain changes it.
+// It is only in memory, and is built by one pass over the log. A change needs partition.turn.
 type history struct {
 	keep      int
 	maxTopics int
@@ -220,18 +220,28 @@ func (h *history) forget(all []store.Delivery) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for i := range all {
-		element := h.topics[all[i].Message.Topic]
-		if element == nil {
-			continue
-		}
-		t := element.Value.(*topicIndex)
-		if t.ordinals[0] == all[i].Ordinal {
-			t.ordinals, h.lostUpTo = t.ordinals[1:], max(h.lostUpTo, all[i].Ordinal)
-		}
-		if len(t.ordinals) == 0 {
-			h.removeTopic(element)
+		if h.removeOldest(&all[i]) {
+			h.lostUpTo = max(h.lostUpTo, all[i].Ordinal)
 		}
 	}
+}
+
+// removeOldest removes a message if it is the oldest one of its topic in the index, and reports
+// that. The caller holds mu.
+func (h *history) removeOldest(d *store.Delivery) bool {
+	element := h.topics[d.Message.Topic]
+	if element == nil {
+		return false
+	}
+	t := element.Value.(*topicIndex)
+	if t.ordinals[0] != d.Ordinal {
+		return false
+	}
+	t.ordinals = t.ordinals[1:]
+	if len(t.ordinals) == 0 {
+		h.removeTopic(element)
+	}
+	return true
 }
 
 // last returns the last n ordinals of the topic among those up to an ordinal.

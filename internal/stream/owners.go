@@ -23,6 +23,11 @@ type request struct {
 	Seek *Start `json:",omitempty"`
 	// AsksForCut asks only for what the partition lacks.
 	AsksForCut bool `json:",omitempty"`
+	// AsksForErasures asks only for answer.ErasedBatches.
+	AsksForErasures bool `json:",omitempty"`
+	// AsksIfErased, if it is set, is the topic of the message at Position, and asks only for
+	// answer.IsErased.
+	AsksIfErased string `json:",omitempty"`
 	// Buckets, if it is set, asks only for answer.Buckets.
 	Buckets *BucketQuery `json:",omitempty"`
 	// isCharged says that the goroutine which asks is charged for its CPU time already. It does not
@@ -52,6 +57,11 @@ type answer struct {
 	CoveredFrom int64          `json:",omitempty"`
 	Gaps        []coverage.Gap `json:",omitempty"`
 	GapsEnd     int64          `json:"Revived,omitempty"`
+
+	// ErasedBefore is the time before which messages of the Selection may have been erased, or 0.
+	ErasedBefore  int64  `json:",omitempty"`
+	ErasedBatches uint64 `json:",omitempty"`
+	IsErased      bool   `json:",omitempty"`
 
 	Buckets *bucketAnswer `json:",omitempty"`
 

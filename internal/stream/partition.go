@@ -54,6 +54,11 @@ type partition struct {
 	cuts          *cuts
 	diskNeedsRoom atomic.Bool // It is only set with store_full = "drop".
 
+	// turn has an element while maintain or an erasure changes the log, its floor or its history.
+	turn chan struct{}
+	// closed is closed when nobody gets the turn any more.
+	closed chan struct{}
+
 	history *history      // It is nil without keep.
 	hurry   chan struct{} // It asks maintain to bring the history up to date now.
 
@@ -67,12 +72,13 @@ func openPartition(
 		id: st.Logs[number], tenant: st.Tenant, number: number, log: l, limits: limits, skew: skew,
 		epoch: rand.Uint64()>>12 | 1, hurry: make(chan struct{}, 1), cuts: new(cuts),
 		filters: st.Filters, mount: st.Mount, record: r,
+		turn: make(chan struct{}, 1), closed: make(chan struct{}),
 	}
 	p.overhead.Store(leastOverhead)
 	err := p.raiseFloor()
 	if keep := st.Definition.Keep; keep > 0 {
 		p.history = newHistory(keep, p.limits.topics)
-		p.history.inherit(l.Size().Newest, p.floor.Load(), r.current.Load())
+		p.history.inherit(l.Size().Newest, p.trimmedUpTo(), r.current.Load())
 	}
 	return p, err
 }
@@ -115,15 +121,49 @@ func (p *partition) newestHole() (uint64, error) {
 
 // raiseFloor moves the floor to just before the oldest message.
 func (p *partition) raiseFloor() error {
-	floor := p.log.Size().Newest
-	oldest, found, err := p.first(store.Span{After: p.floor.Load(), To: floor})
-	if found {
-		floor = oldest.Ordinal - 1
-	}
-	if err == nil {
-		p.floor.Store(floor)
-	}
+	floor, err := p.findFloor()
+	p.floor.Store(floor)
 	return err
+}
+
+// findFloor returns the ordinal before the oldest message, or the present floor with an error.
+func (p *partition) findFloor() (uint64, error) {
+	floor, newest := p.floor.Load(), p.log.Size().Newest
+	oldest, found, err := p.first(store.Span{After: floor, To: newest})
+	switch {
+	case err != nil:
+		return floor, err
+	case found:
+		return oldest.Ordinal - 1, nil
+	}
+	return newest, nil
+}
+
+// trimmedUpTo is the floor without the messages that were erased before a limit has reached them.
+func (p *partition) trimmedUpTo() uint64 {
+	floor := p.floor.Load() // An erasure raises it after it has changed the record.
+	return p.record.current.Load().Erasures.TrimmedUpTo(floor)
+}
+
+// takeTurn waits until the caller alone may change the partition, until it calls endTurn.
+func (p *partition) takeTurn(ctx context.Context) error {
+	select {
+	case p.turn <- struct{}{}:
+		return nil
+	case <-p.closed:
+		return broker.ErrMailboxClosed
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (p *partition) endTurn() { <-p.turn }
+
+// retireTurn waits for the batch of an erasure, and lets no other one begin. Otherwise the next
+// opening of the log could count messages that are about to go.
+func (p *partition) retireTurn() {
+	p.turn <- struct{}{}
+	close(p.closed)
 }
 
 // first returns the first message of a span.
@@ -143,11 +183,8 @@ func (p *partition) maintain(ctx context.Context, eras *eraWatch) error {
 			return err
 		}
 		newest := p.log.Size().Newest
-		upToDate, err := p.index(newest)
+		upToDate, err := p.indexAndTrim(ctx, &t, newest)
 		if err != nil {
-			return err
-		}
-		if err := t.trim(ctx); err != nil {
 			return err
 		}
 		if !upToDate {
@@ -158,6 +195,19 @@ func (p *partition) maintain(ctx context.Context, eras *eraWatch) error {
 		}
 	}
 	return ctx.Err()
+}
+
+// indexAndTrim is one pass of maintain. It reports whether the history has all up to newest.
+func (p *partition) indexAndTrim(ctx context.Context, t *trimmer, newest uint64) (bool, error) {
+	if err := p.takeTurn(ctx); err != nil {
+		return false, err
+	}
+	defer p.endTurn()
+	upToDate, err := p.index(newest)
+	if err != nil {
+		return false, err
+	}
+	return upToDate, t.trim(ctx)
 }
 
 // rest waits until the log has a message after newest, or until due. It waits at least passPause,

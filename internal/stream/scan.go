@@ -44,6 +44,14 @@ func (p *partition) answer(ctx context.Context, q *request) (answer, error) {
 		err = p.describeLosses(ctx, &q.Selection, &s.a)
 		return s.a, err
 	}
+	if q.AsksForErasures {
+		s.a.ErasedBatches = p.record.current.Load().Erasures.Batches
+		return s.a, nil
+	}
+	if q.AsksIfErased != "" {
+		s.a.IsErased, err = p.hasErased(q.AsksIfErased, q.Position)
+		return s.a, err
+	}
 	if q.Buckets != nil {
 		if !q.isCharged {
 			defer p.segments.budgets.BeginWaitingWork(q.Buckets.Payer).End()
@@ -233,7 +241,7 @@ func (s *scan) countGap(upTo uint64) {
 	if s.p.history != nil {
 		after = max(after, s.a.Position.Began)
 	} else {
-		upTo = min(upTo, s.p.floor.Load()) // Other gaps are from a time with keep.
+		upTo = min(upTo, s.p.trimmedUpTo()) // Other gaps are erased, or from a time with keep.
 	}
 	if upTo > after && s.mayHaveLost(after) {
 		s.a.Missed += int64(upTo - after)

@@ -16,7 +16,7 @@ import (
 // The owner of a partition remembers buckets by segments of ordinals, and not by times. A message
 // that arrives late has a new ordinal, so a segment changes in only two ways: the newest one grows,
 // and trimming takes messages away. Both can be seen without a read, so nothing has to invalidate
-// the cache, and neither appending nor trimming knows of it.
+// the cache, and neither appending nor trimming knows of it. An erasure changes the key.
 
 const (
 	// segmentOrdinals is the length of a segment.
@@ -62,6 +62,7 @@ type segmentKey struct {
 	fields string
 	step   int64
 	number uint64
+	erased uint64 // This is coverage.Erasures.Batches.
 	// payloadBytes is the memory for parsing one payload. It decides which ones are skipped.
 	payloadBytes int64
 }

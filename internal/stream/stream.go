@@ -8,7 +8,7 @@
 // a time, and holds nothing but its [Cursor]. So a slow reader delays nobody, and a failover loses
 // no position. The owners also compute the buckets of charts (buckets.go, summary.go, segment.go).
 // A record beside each log says what it may lack (watch.go, record.go, complete.go), and where its
-// dates go back (dates.go).
+// dates go back (dates.go). An operator can erase the messages of a filter (erase.go).
 //
 // All topics and filters are as inside the broker, with their mount point. Times are milliseconds
 // since 1970.
@@ -57,6 +57,7 @@ type Options struct {
 // Streams is the part of a server that runs all its streams.
 type Streams struct {
 	Catalog  *catalog.Catalog
+	Budgets  *metering.Accounts
 	logs     *logset.Set
 	owners   *owners
 	segments *segmentCache
@@ -102,7 +103,7 @@ func (s *Streams) newRunning(st *catalog.Stream) *running {
 
 // New returns the streams of a server.
 func New(o Options) *Streams {
-	s := &Streams{Catalog: o.Catalog, witness: newWitness()}
+	s := &Streams{Catalog: o.Catalog, Budgets: o.Budgets, witness: newWitness()}
 	s.logs = logset.New(o.Catalog.Host, catalog.StreamIDs, catalog.RetiredOwner)
 	s.owners = newOwners(o.Nodes)
 	s.segments = newSegmentCache(o.Catalog.MemoryLimit)
@@ -240,14 +241,11 @@ func (s *Streams) specOf(st *catalog.Stream, number int, r *running) logset.Spec
 		Version: version, Shared: !st.InFile(), CoveredBy: s.witness.run,
 		Run: func(ctx context.Context, l *broker.Log) error {
 			id := st.Logs[number]
-			stored, err := s.logs.Coverage(id)
+			record, err := s.recordOf(id, l)
 			if err != nil {
 				return err
 			}
-			save := func(ctx context.Context, c coverage.Record) error {
-				return s.logs.SaveCoverage(ctx, id, l, c)
-			}
-			p, err := openPartition(st, number, l, limits, s.skew(), newRecord(stored, save))
+			p, err := openPartition(st, number, l, limits, s.skew(), record)
 			if err != nil {
 				return err
 			}
@@ -259,6 +257,15 @@ func (s *Streams) specOf(st *catalog.Stream, number int, r *running) logset.Spec
 			return s.serve(ctx, p, version)
 		},
 	}
+}
+
+// recordOf returns the record of an open log.
+func (s *Streams) recordOf(id string, l *broker.Log) (*record, error) {
+	stored, err := s.logs.Coverage(id)
+	save := func(ctx context.Context, c coverage.Record) error {
+		return s.logs.SaveCoverage(ctx, id, l, c)
+	}
+	return newRecord(stored, save), err
 }
 
 // serve runs an open partition, until ctx ends or its log fails.
@@ -280,6 +287,7 @@ func (s *Streams) serve(ctx context.Context, p *partition, version logVersion) e
 	canWrite := func() bool { return s.Catalog.Broker.Stalled() == nil }
 	recording.Go(func() { p.recordGaps(ctx, canWrite) })
 	recording.Go(func() { p.watch.follow(ctx, p, canWrite) })
+	defer p.retireTurn()
 	s.owners.local.Store(p.id, p)
 	defer s.owners.local.Delete(p.id)
 	return p.maintain(ctx, eras)

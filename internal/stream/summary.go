@@ -39,7 +39,7 @@ func (p *partition) buckets(ctx context.Context, q *BucketQuery) (*bucketAnswer,
 	s.key = segmentKey{
 		log: p.id, epoch: p.epoch, clock: s.dates,
 		filter: q.Filter, fields: fmt.Sprintf("%q", q.Fields), step: q.Grid.Step,
-		payloadBytes: p.segments.divideMemory(),
+		payloadBytes: p.segments.divideMemory(), erased: p.record.current.Load().Erasures.Batches,
 	}
 	s.key.clock.Now = 0
 	a, err := s.run(ctx)

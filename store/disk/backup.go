@@ -73,6 +73,8 @@ type backups struct {
 	behind   func() error // It returns the error for that case.
 
 	copying sync.Mutex // It is held while a backup is made.
+	// compactedErasures is the hash of the erasures at the last compactErased. copying guards it.
+	compactedErasures [sha256.Size]byte
 	// hasManifest says that Pebble has begun a manifest in this run.
 	hasManifest atomic.Bool
 	damaged     atomic.Pointer[error] // The last check of the files has found this.
@@ -99,6 +101,10 @@ func (b *backups) create(fn func(write func(io.Writer) error) error) (err error)
 	if err := b.beginManifest(); err != nil {
 		return fmt.Errorf("no backup was created: %w", err)
 	}
+	hasErasures, err := b.compactErased()
+	if err != nil {
+		return fmt.Errorf("no backup was created: %w", err)
+	}
 	// Checkpoint flushes the whole log, not only the synced part. So the backup has everything that
 	// was acknowledged before. It has the state of one moment, because the log has a batch as a
 	// whole or not at all.
@@ -114,7 +120,7 @@ func (b *backups) create(fn func(write func(io.Writer) error) error) (err error)
 	if err := b.noteDamage(b.checkCopy(folder)); err != nil {
 		return fmt.Errorf("no backup was created: %w", err)
 	}
-	if err := b.complete(folder, absent); err != nil {
+	if err := b.complete(folder, absent, hasErasures); err != nil {
 		return err
 	}
 	var more map[string][]byte

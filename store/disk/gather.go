@@ -35,12 +35,15 @@ func (b *backups) gather() ([]byte, error) {
 }
 
 // complete adds shards of other machines to a copy of the store. Each of them is as it was at one
-// moment, but not all at the same.
-func (b *backups) complete(folder string, absent []byte) error {
-	if len(absent) == 0 {
+// moment, but not all at the same. It also replaces the log of the copy, which it must do if the
+// store hasErasures: Pebble reuses the files of its log, so they end with old writes.
+func (b *backups) complete(folder string, absent []byte, hasErasures bool) error {
+	if len(absent) == 0 && !hasErasures {
 		return nil
 	}
-	db, err := pebble.Open(folder, &pebble.Options{FS: b.fs, Logger: integrity.Silent{}})
+	db, err := pebble.Open(folder, &pebble.Options{
+		FS: b.fs, Logger: integrity.Silent{}, DisableAutomaticCompactions: len(absent) == 0,
+	})
 	if err != nil {
 		return err
 	}

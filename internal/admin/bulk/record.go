@@ -68,25 +68,10 @@ func (u *Undo) write(r *Record, part []*store.Message, size int64) error {
 	if err := u.makeRoom(r, now.Bytes+size); err != nil {
 		return err
 	}
-	data, err := encodePart(part)
-	if err != nil {
-		return err
-	}
-	var tx store.Tx
-	if err := tx.Put(partTable, partKey(r.ID, now.Parts), data); err != nil {
-		return err
-	}
 	now.Parts++
 	now.Messages += len(part)
 	now.Bytes += size
-	head, err := recordVersion.Marshal(now)
-	if err != nil {
-		return err
-	}
-	if err := tx.Put(recordTable, r.ID, head); err != nil {
-		return err
-	}
-	if err := u.commit(&tx); err != nil {
+	if err := u.putPartWith(new(store.Tx), &now, now.Parts-1, part); err != nil {
 		return err
 	}
 	if *r = now; !known {
@@ -94,6 +79,25 @@ func (u *Undo) write(r *Record, part []*store.Message, size int64) error {
 		u.schedule()
 	}
 	return nil
+}
+
+// putPartWith adds a record and one of its parts to tx, and commits that. The caller holds u.
+func (u *Undo) putPartWith(tx *store.Tx, r *Record, number int, part []*store.Message) error {
+	data, err := encodePart(part)
+	if err != nil {
+		return err
+	}
+	head, err := recordVersion.Marshal(*r)
+	if err != nil {
+		return err
+	}
+	if err := tx.Put(partTable, partKey(r.ID, number), data); err != nil {
+		return err
+	}
+	if err := tx.Put(recordTable, r.ID, head); err != nil {
+		return err
+	}
+	return u.commit(tx)
 }
 
 // makeRoom removes the oldest records, as far as that is needed for r to have a size. The caller
@@ -122,16 +126,18 @@ func (u *Undo) makeRoom(r *Record, size int64) error {
 }
 
 // drop removes a record with its messages. The caller holds u.
-func (u *Undo) drop(i int) error {
+func (u *Undo) drop(i int) error { return u.dropWith(new(store.Tx), i) }
+
+// dropWith is drop in a transaction that may have other commands.
+func (u *Undo) dropWith(tx *store.Tx, i int) error {
 	r := u.records[i]
-	var tx store.Tx
 	tx.Delete(recordTable, r.ID)
 	for part := range r.Parts {
 		if key := partKey(r.ID, part); u.owns(key) { // a record may be from before the cluster
 			tx.Delete(partTable, key)
 		}
 	}
-	if err := u.commit(&tx); err != nil {
+	if err := u.commit(tx); err != nil {
 		return err
 	}
 	u.records = slices.Delete(u.records, i, i+1)
@@ -205,4 +211,19 @@ func (u *Undo) schedule() {
 	if !u.closed {
 		u.timer.Reset(next)
 	}
+}
+
+// readPart returns the messages of one part of a record.
+func (u *Undo) readPart(id string, part int) (all []*store.Message, _ error) {
+	data, found, err := u.b.Store().Get(partTable, partKey(id, part))
+	if err == nil && !found {
+		err = ErrNoRecord
+	}
+	if err == nil {
+		all, err = decodePart(data)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("part %d of deletion %s: %w", part, id, err)
+	}
+	return all, nil
 }

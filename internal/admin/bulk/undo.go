@@ -3,7 +3,6 @@ package bulk
 import (
 	"context"
 	"errors"
-	"fmt"
 	"iter"
 	"slices"
 	"time"
@@ -176,16 +175,9 @@ func (u *Undo) restore(_ context.Context, some []kept) (skipped int, err error) 
 func (u *Undo) messages(r Record) iter.Seq[kept] {
 	return func(yield func(kept) bool) {
 		for i := range r.Parts {
-			var some []*store.Message
-			data, found, err := u.b.Store().Get(partTable, partKey(r.ID, i))
-			if err == nil && !found {
-				err = ErrNoRecord
-			}
-			if err == nil {
-				some, err = decodePart(data)
-			}
+			some, err := u.readPart(r.ID, i)
 			if err != nil {
-				yield(kept{err: fmt.Errorf("part %d of deletion %s: %w", i, r.ID, err)})
+				yield(kept{err: err})
 				return
 			}
 			for _, m := range some {

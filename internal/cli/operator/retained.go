@@ -32,7 +32,8 @@ func (t *target) retained() *cobra.Command {
 		Short: "Show, delete and restore retained messages",
 		Long: `Retained lists the retained messages that match a topic filter, or all whose topics do
 not begin with $. Those of tenants are below '$tenant/#'. With --delete it deletes them after
-confirmation. They can be restored for a day.`,
+confirmation. They can be restored for a day. Streams and histories keep their copies
+until 'unio stream erase' erases them.`,
 		Example: `  unio retained 'home/+/state'
   unio retained 'old/#' --delete`,
 		Args: exit.AtMost(1),
@@ -58,7 +59,11 @@ confirmation. They can be restored for a day.`,
 				if noUndo {
 					m.selection["no_undo"] = true
 				}
-				return m.run(cmd, c)
+				if err := m.run(cmd, c); err != nil {
+					return err
+				}
+				t.offerErasure(cmd, c, args[0])
+				return nil
 			}
 			warnOfListAsName(cmd, args, "topic filter", "unio retained")
 			return t.listRetained(cmd, c, append(args, "#")[0], limit)

@@ -48,12 +48,12 @@ func (t *streamTarget) query(pairs ...string) url.Values {
 // streamCommand returns the command "unio stream".
 func streamCommand(t *target) *cobra.Command {
 	x := &streamTarget{target: t}
-	return x.forTenant("stream", "List streams, and read or replay their messages",
+	return x.forTenant("stream", "List streams, and read, replay or erase their messages",
 		`Stream works with the streams and histories that flow_file or the console defines. A TIME
 is in RFC 3339, such as 2026-01-31T03:12:00Z, or before now, such as -15m or -7d. It can
 also be a local date or time, such as 2026-01-31 or '2026-01-31 03:12'. A date is the
 beginning of its day.`,
-		x.listStreams(), x.read(), x.replay(), x.listReplays(), x.cancelReplays())
+		x.listStreams(), x.read(), x.replay(), x.listReplays(), x.cancelReplays(), x.erase())
 }
 
 func (t *streamTarget) listStreams() *cobra.Command {

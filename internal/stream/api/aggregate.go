@@ -42,6 +42,8 @@ type aggregateQuery struct {
 	failed  int64
 	failure string // This says why the first message has failed.
 	cut     stream.Cut
+	// erasures is what the reader has said of them before its first message.
+	erasures uint64
 }
 
 // aggregate returns the next page of a query with aggregates. groups is for its first page.
@@ -70,6 +72,9 @@ func (s *routes) aggregate(
 	if !a.isAtEnd || len(a.unread) > 0 {
 		out.Cursor = s.paused.add(a)
 		return out, nil
+	}
+	if err := a.checkNothingErased(ctx); err != nil {
+		return nil, err
 	}
 	if err := a.writeRows(ctx, table, maxBytes); err != nil {
 		return nil, err
@@ -105,11 +110,24 @@ func (s *routes) openAggregate(
 		parameters: parameters, key: q.stream.Key(), tenant: q.stream.Tenant, groups: groups,
 	}
 	a.reader, err = s.NewReader(ctx, q.stream, sel, stream.Start{})
+	if err == nil {
+		a.erasures, err = a.reader.Erasures(ctx)
+	}
 	wantsOnlyLast := sel.From == 0 && sel.To == 0 && sel.PerTopic > 0
 	if err == nil && !wantsOnlyLast {
 		a.cut, err = a.reader.Cut(ctx)
 	}
 	return a, err
+}
+
+// checkNothingErased refuses groups that may have values of messages which are erased by now.
+func (a *aggregateQuery) checkNothingErased(ctx context.Context) error {
+	erasures, err := a.reader.Erasures(ctx)
+	if err == nil && erasures != a.erasures {
+		return admin.NewProblem(http.StatusConflict, "messages_erased",
+			"messages of the stream were erased during the query: begin again without a cursor")
+	}
+	return Problem(err)
 }
 
 // read adds messages to the groups, until there are no more or a deadline has passed.

@@ -125,3 +125,23 @@ func TestPausedAggregatesAreBounded(t *testing.T) {
 		}
 	}
 }
+
+func TestAPausedAggregateDoesNotOutliveAnErasure(t *testing.T) {
+	s, in := withThreeMessages(t, 0)
+	out, err := s.messages(t.Context(), &in)
+	if err != nil {
+		t.Fatal(err)
+	}
+	id := s.Find("", "s").Logs[0]
+	_, err = s.Erase(t.Context(), id, stream.Erasure{Filter: "t"}, stream.Progress{}, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for err == nil && out.Cursor != "" {
+		in.Cursor = out.Cursor
+		out, err = s.messages(t.Context(), &in)
+	}
+	if err == nil || !strings.Contains(err.Error(), "erased") {
+		t.Errorf("got %+v, %v", out, err)
+	}
+}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/admin/bulk"
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/lib/limits/fairpool"
 	"github.com/uniomq/unio/internal/stream"
@@ -29,6 +30,10 @@ type Feature struct {
 	*stream.Streams
 	Compile stream.Compiler
 	Tenants *tenant.Tenants
+	// Deletions returns the copies of deleted retained messages, once the API serves.
+	Deletions func() *bulk.Undo
+	// EraseLastValues removes the topics of a filter from this node's tree of topics.
+	EraseLastValues func(filter string)
 }
 
 // routes has the handlers.
@@ -109,6 +114,7 @@ func (f Feature) Routes(a *admin.API, m *fanout.Nodes) {
 			"messages, so keep the first of each topic")), s.state)
 	admin.Add(a, accounts.ReadPayloads, describe(http.MethodGet, "/buckets", "read-buckets",
 		"Get count, min, max, avg and sum of the numbers in stored messages, over time"), s.buckets)
+	newEraser(f, m).mount(a)
 }
 
 // acquire waits until a deadline for one of some slots, which the caller must then release.

@@ -20,9 +20,10 @@ type Record struct {
 	// Evicted has the topics that have lost their oldest messages to the limits of a history.
 	Evicted Topics `json:"evicted,omitempty"`
 	// LostUpTo is an ordinal up to which messages of any topic may be missing.
-	LostUpTo uint64  `json:"lost_up_to,omitempty"`
-	Eras     []Era   `json:"eras,omitempty"` // They are in order.
-	Covered  Covered `json:"covered,omitzero"`
+	LostUpTo uint64   `json:"lost_up_to,omitempty"`
+	Eras     []Era    `json:"eras,omitempty"` // They are in order.
+	Covered  Covered  `json:"covered,omitzero"`
+	Erasures Erasures `json:"erasures,omitzero"`
 }
 
 // Covered says up to which date Gaps is known to have all gaps, and which run has had the log then.
@@ -36,6 +37,7 @@ type Covered struct {
 func (r Record) Clone() Record {
 	r.Earlier, r.Gaps = slices.Clone(r.Earlier), slices.Clone(r.Gaps)
 	r.Evicted, r.Eras = slices.Clone(r.Evicted), slices.Clone(r.Eras)
+	r.Erasures.Filters = slices.Clone(r.Erasures.Filters)
 	return r
 }
 

@@ -44,6 +44,7 @@ type Cluster interface {
 	Home(id string) string
 	Runs(ctx context.Context, id string) (bool, error)
 	Identity() string
+	Level() int
 	LastOutOfReach() time.Time
 	Grace() time.Duration
 }

@@ -144,4 +144,5 @@ func TestTheCoverageKeepsItsFormat(t *testing.T) {
 	}
 	golden.Document(t, "coverage", format.Log, rewrite)
 	golden.Document(t, "covered", format.Log, rewrite)
+	golden.Document(t, "erased", format.Log, rewrite)
 }

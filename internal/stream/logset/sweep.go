@@ -41,6 +41,19 @@ func (s *Set) Stored() (ids []string, _ error) {
 	return ids, err
 }
 
+// Owned returns the ids of all logs of the Set that this node owns, also of those that are retired.
+func (s *Set) Owned() (ids []string, _ error) {
+	all, err := s.records()
+	owned, _ := s.Broker.Shards()
+	for id := range all {
+		_, exists := s.Broker.Session(id, "")
+		if exists && owned.Has(store.ShardOf(id)) {
+			ids = append(ids, id)
+		}
+	}
+	return ids, err
+}
+
 func (s *Set) sweepAgain(unwanted []string) {
 	s.changing.Lock()
 	defer s.changing.Unlock()

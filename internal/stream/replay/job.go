@@ -50,6 +50,8 @@ type job struct {
 	status Replay
 
 	reader *stream.Reader
+	// pageRead is when the reader has returned the messages that are published next.
+	pageRead time.Time
 	// out is a mailbox without subscriptions. Its Units report when their messages are durable.
 	out   *broker.Consumer
 	pacer *broker.Pacer
@@ -143,6 +145,7 @@ func (j *job) replayPage(ctx context.Context) (end bool, _ error) {
 	} else if err != nil {
 		return false, err
 	}
+	j.pageRead = time.Now()
 	j.update(func(r *Replay) { r.Missed += page.Missed })
 	for i := range page.Entries {
 		if err := j.replayEntry(ctx, &page.Entries[i]); err != nil {
@@ -170,19 +173,25 @@ func (j *job) replayEntry(ctx context.Context, e *stream.Entry) error {
 	if err := j.awaitSubscribers(ctx, m); err != nil {
 		return err
 	}
-	refusal := j.publish(m)
-	if errors.Is(refusal, broker.ErrMailboxClosed) { // Its shard has moved.
-		if err := j.openMailbox(ctx); err != nil {
+	var refusal error
+	for {
+		if isErased, err := j.isErased(ctx, e); isErased || err != nil {
 			return err
 		}
 		refusal = j.publish(m)
-	}
-	for errors.Is(refusal, mqtt.QuotaExceeded) {
+		if errors.Is(refusal, broker.ErrMailboxClosed) { // Its shard has moved.
+			if err := j.openMailbox(ctx); err != nil {
+				return err
+			}
+			refusal = j.publish(m)
+		}
+		if !errors.Is(refusal, mqtt.QuotaExceeded) {
+			break
+		}
 		j.update(func(r *Replay) { r.Error = "it waits: " + refusal.Error() })
 		if err := j.sleep(ctx, fullPause); err != nil {
 			return err
 		}
-		refusal = j.publish(m)
 	}
 	j.update(func(r *Replay) {
 		r.Position = time.UnixMilli(e.Time).UTC()
@@ -197,6 +206,24 @@ func (j *job) replayEntry(ctx context.Context, e *stream.Entry) error {
 		}
 	})
 	return nil
+}
+
+// freshPage is how long the messages of a page are published without asking the stream again.
+const freshPage = 500 * time.Millisecond
+
+// isErased reports whether an operator has erased an entry while it has waited for its turn.
+func (j *job) isErased(ctx context.Context, e *stream.Entry) (bool, error) {
+	for time.Since(j.pageRead) > freshPage {
+		isErased, err := j.reader.IsErased(ctx, e)
+		if !errors.Is(err, stream.ErrUnavailable) {
+			return isErased, err
+		}
+		j.update(func(r *Replay) { r.Error = err.Error() })
+		if err := j.sleep(ctx, checkPeriod); err != nil {
+			return false, err
+		}
+	}
+	return false, nil
 }
 
 // awaitSubscribers waits until they have room for a message.

@@ -60,3 +60,24 @@ func TestStreamsQueuesAndDelayedMessages(t *testing.T) {
 	s.fail(exit.Failure, "delayed", "cancel", id, "-c", s.conf)
 	shows(t, s.ask("delayed", "list"), `^None\.$`)
 }
+
+func TestADeletedRetainedMessageIsErasedFromAHistory(t *testing.T) {
+	t.Parallel()
+	flows := testenv.WriteFile(t, filepath.Join(testenv.ShortDir(t), "flows.toml"),
+		"[stream.history]\nfilters = ['#']\nkeep = 5\n")
+	s := startWithStore(t, "flow_file "+flows)
+	s.run("pub", "-q", "1", "-r", "-t", "door/code", "-m", "4711")
+	s.run("pub", "-q", "1", "-t", "hall", "-m", "21")
+	shows(t, s.fail(exit.OK, "stream", "erase", "door/#", "--dry-run", "-c", s.conf),
+		`^stream history: 1 message$`, `^  door/code$`, `unio retained 'door/#' --delete`)
+	shows(t, s.fail(exit.OK, "retained", "door/#", "--delete", "--yes", "-c", s.conf),
+		`^The stream history still has .*: unio stream erase 'door/#'$`)
+	shows(t, s.typed(exit.Failure, "y", "stream", "erase", "door/#"), `^  door/code$`, `--yes`)
+	shows(t, s.ask("stream", "erase", "door/#", "--yes"),
+		`^stream history: 1 message$`, `^undo of the deletion \w+: 1 message$`, `^Erased 2 `)
+	shows(t, s.ask("stream", "erase", "door/#"), `^None\.$`)
+	if out := s.ask("retained", "door/#", "--delete", "--yes"); out != "None.\n" {
+		t.Errorf("a deletion says %q", out)
+	}
+	shows(t, s.ask("stream", "list"), `^history +# +5 +1 `)
+}

@@ -150,3 +150,24 @@ func TestAReplayWaitsForASubscriberThatKeepsUp(t *testing.T) {
 	s.do("POST", replayPath, object{"prefix": "test"}, nil)
 	s.getsNumbers(sub, "test/plant/a", 1, 2000)
 }
+
+func TestAReplayLeavesOutWhatIsErasedWhileItWaits(t *testing.T) {
+	s := start(t)
+	sub, now := s.connect("sub", "test/#"), time.Now().UnixMilli()
+	for _, m := range []store.Message{
+		{Topic: "plant/a", Payload: []byte("1"), Accepted: now - 2000},
+		{Topic: "plant/secret", Payload: []byte("2"), Accepted: now},
+		{Topic: "plant/a", Payload: []byte("3"), Accepted: now},
+	} {
+		m.QoS = 1
+		if err := s.Broker().PublishAndWait(t.Context(), &m); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.do("POST", replayPath, object{"prefix": "test", "speed": 1}, nil)
+	first := receive(sub)
+	s.do("POST", "/erasures", object{"filter": "plant/secret"}, nil)
+	if got := first + " " + receive(sub); got != "test/plant/a=1 test/plant/a=3" {
+		t.Errorf("got %s", got)
+	}
+}

@@ -1,4 +1,5 @@
 import { useMutation, useQuery, useQueryClient } from '@tanstack/react-query'
+import { useState } from 'react'
 import { api, body } from '../../api/client'
 import { plural } from '../../format/number'
 import { Examples } from '../../jobs/job'
@@ -6,6 +7,8 @@ import { Progress, useJob } from '../../jobs/progress'
 import { Modal } from '../../ui/modal'
 import { Confirm } from '../../ui/confirm'
 import { Loaded } from '../../ui/loaded'
+import { EraseDialog } from '../streams/erasedialog'
+import { EraseOffer } from '../streams/eraseoffer'
 
 // DeleteDialog deletes the retained messages that a filter matches. It shows them first.
 export function DeleteDialog({ filter, close }: { filter: string; close: () => void }) {
@@ -20,10 +23,14 @@ export function DeleteDialog({ filter, close }: { filter: string; close: () => v
     mutationFn: () => body(api.POST('/api/v1/retained/jobs', { body: { filter, token: preview.data?.token ?? '' } })),
   })
   const job = useJob(start.data)
+  const [erasing, setErasing] = useState(false)
   const end = () => {
     close()
     void client.invalidateQueries({ queryKey: ['retained'] })
     void client.invalidateQueries({ queryKey: ['deletions'] })
+  }
+  if (erasing) {
+    return <EraseDialog filter={filter} close={end} />
   }
   if (start.data) {
     const id = start.data.id
@@ -41,6 +48,7 @@ export function DeleteDialog({ filter, close }: { filter: string; close: () => v
           cancel={() => api.DELETE('/api/v1/retained/jobs/{id}', { params: { path: { id } } })}
         />
         <p className="muted">You can undo this on this page for 24 hours.</p>
+        {job.data?.ended && <EraseOffer filter={filter} erase={() => setErasing(true)} />}
       </Modal>
     )
   }

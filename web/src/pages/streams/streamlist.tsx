@@ -10,6 +10,7 @@ import { Panel } from '../../ui/panel'
 import { Table } from '../../ui/table'
 import { useInterval } from '../things/queries'
 import { Age } from './age'
+import { EraseDialog, useMayErase } from './erasedialog'
 import { KeepHistory } from './keephistory'
 import { useStreams, type Stream } from './queries'
 import { StreamDialog } from './streamdialog'
@@ -42,18 +43,22 @@ export function StreamList({ tenant }: { tenant?: string }) {
   const found = useStreams(tenant, useInterval())
   const mayWrite = useMay('flows:write')
   const [creating, setCreating] = useState(false)
+  const mayErase = useMayErase()
+  const [erasing, setErasing] = useState(false)
   return (
     <Loaded of={found}>
       {({ items, unavailable }) => (
         <Panel
           title="Streams"
           aside={
-            mayWrite &&
-            !unavailable && (
-              <Button kind="main" onClick={() => setCreating(true)}>
-                New stream
-              </Button>
-            )
+            <div className="tools">
+              {mayErase && <Button onClick={() => setErasing(true)}>Erase messages</Button>}
+              {mayWrite && !unavailable && (
+                <Button kind="main" onClick={() => setCreating(true)}>
+                  New stream
+                </Button>
+              )}
+            </div>
           }
         >
           {unavailable && <p className="panel-body warn">No stream can be created: {unavailable}</p>}
@@ -72,6 +77,7 @@ export function StreamList({ tenant }: { tenant?: string }) {
               ))}
             </Table>
           )}
+          {erasing && <EraseDialog tenant={tenant} close={() => setErasing(false)} />}
           {creating && (
             <StreamDialog tenant={tenant} taken={items.map((s) => s.name)} close={() => setCreating(false)} />
           )}
