@@ -60,6 +60,9 @@ func (f Feature) Routes(a *admin.API, m *fanout.Nodes) {
 	addOwned(a, accounts.WriteFlows, admin.Describe(http.MethodPut, path, "set-flow", flowsTag,
 		"Create or replace a flow"), func(ctx context.Context, in *newFlow) (*struct{}, error) {
 		admin.Note(ctx, slog.String("sql", in.Body.SQL), slog.String("user", in.Body.User))
+		if in.Body.User == "" && !admin.CallerOf(ctx).May(accounts.ReadPayloads) {
+			return changed(ctx, in.Name, errNeedsPayloads("the flow has no user"))
+		}
 		in.Body.ByAdmin = isAdmin(ctx)
 		err := s.Flows.SetFlow(in.Name, in.Body)
 		if err == nil && !awaitStart(ctx, in.Name) {
@@ -83,6 +86,11 @@ func (f Feature) Routes(a *admin.API, m *fanout.Nodes) {
 		flowsTag, "Create a connector, or replace all its keys. The keys are the same as in "+
 			"flow_file"),
 		func(ctx context.Context, in *newConnector) (*struct{}, error) {
+			name := s.Flows.FlowWithoutUser(in.Name)
+			if name != "" && !admin.CallerOf(ctx).May(accounts.ReadPayloads) {
+				return changed(ctx, in.Name,
+					errNeedsPayloads("the flow "+name+" uses the connector, and has no user"))
+			}
 			return changed(ctx, in.Name, s.Flows.SetConnectorAs(isAdmin(ctx), in.Name, in.Body))
 		})
 	addOwned(a, accounts.WriteFlows, admin.Describe(http.MethodDelete, connector,
@@ -117,6 +125,13 @@ func (f Feature) Routes(a *admin.API, m *fanout.Nodes) {
 func isAdmin(ctx context.Context) bool {
 	c := admin.CallerOf(ctx)
 	return c.Tenant == "" && c.May(accounts.WriteAccess)
+}
+
+// errNeedsPayloads refuses to let a caller who may not read payloads choose where a flow without a
+// user sends them.
+func errNeedsPayloads(why string) error {
+	return admin.NewProblem(http.StatusForbidden, "not_allowed",
+		why+", so this also needs the scope "+string(accounts.ReadPayloads))
 }
 
 func changed(ctx context.Context, name string, err error) (*struct{}, error) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	adminclient "github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/store"
@@ -73,4 +74,28 @@ func TestNobodyForgesEventsOrLetters(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.gets(sub, `out {"topic":"$aws/events/thing/bridged"}`)
+}
+
+func TestAFlowWithoutAUserNeedsTheRightToReadPayloads(t *testing.T) {
+	t.Parallel()
+	d := start(t, nil)
+	writer, reader := d.key("flows:write"), d.key("flows:write", "payloads:read")
+	hook := flow.Keys{"type": "http", "url": "https://hooks.invalid/"}
+	all := flow.Definition{SQL: `SELECT * FROM "in/#"`, Actions: []flow.Keys{{"connector": "hook"}}}
+	ofAnn := all
+	ofAnn.User = "ann"
+	put := func(key *adminclient.Client, path string, body any, isAllowed bool) {
+		t.Helper()
+		err := key.Do(t.Context(), "PUT", path, nil, body, nil)
+		if isAllowed != (err == nil) || err != nil && !strings.Contains(err.Error(), "payloads:read") {
+			t.Errorf("%s %+v: %v", path, body, err)
+		}
+	}
+	put(writer, "/connectors/hook", hook, true)
+	put(writer, "/flows/all", all, false)
+	put(writer, "/flows/all", ofAnn, true)
+	put(writer, "/connectors/hook", hook, true)
+	put(reader, "/flows/all", all, true)
+	put(writer, "/connectors/hook", hook, false)
+	put(reader, "/connectors/hook", hook, true)
 }

@@ -56,7 +56,7 @@ func TestTheAlertsOfAnAdminNeedNoUser(t *testing.T) {
 	for _, other := range []flow.Definition{revealing, republishing, plain} {
 		d.rejects("/flows/other", other, "may not subscribe")
 	}
-	editor := d.key("flows:write")
+	editor := d.key("flows:write", "payloads:read")
 	silence.ByAdmin = true
 	if editor.Do(t.Context(), http.MethodPut, "/flows/watch", nil, silence, nil) == nil {
 		t.Error("somebody who is no admin has saved the flow")
