@@ -78,3 +78,27 @@ func TestUsersAreReadFromMariaDB(t *testing.T) {
 		t.Errorf("a true BIT(1) gives %+v, %v", f, err)
 	}
 }
+
+func TestArraysOfPostgreSQLGiveTheirElements(t *testing.T) {
+	t.Parallel()
+	o := Options{URL: servers.PostgreSQL(t), Password: servers.Password}
+	db, _, err := open(&o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	if _, err := db.ExecContext(t.Context(), "CREATE TYPE tier AS ENUM ('a', 'b')"); err != nil {
+		t.Fatal(err)
+	}
+	testLists(t, o, map[string][]string{
+		`ARRAY['a','b']`:                    {"a", "b"},
+		`ARRAY['a,b',' c"d',NULL,'NULL']`:   {"a,b", ` c"d`, "NULL"},
+		`ARRAY[[1,2],[3,4]]`:                {"1", "2", "3", "4"},
+		`ARRAY['a','b']::tier[]`:            {"a", "b"},
+		`'[0:1]={a,b}'::varchar[]`:          {"a", "b"},
+		`'{}'::text[]`:                      nil,
+		`jsonb_build_array('a', 'b,c')`:     {"a", "b,c"},
+		`'a'::tier`:                         {"a"},
+		`'{3f2504e0-4f89-11d3-9a0c}'::text`: {"{3f2504e0-4f89-11d3-9a0c}"},
+	})
+}

@@ -185,7 +185,7 @@ func (b *Backend) user(
 		return stored, nil, err
 	}
 	defer rows.Close()
-	columns, err := rows.Columns()
+	columns, err := rows.ColumnTypes()
 	if err != nil {
 		return stored, nil, err
 	}
@@ -205,19 +205,22 @@ func (b *Backend) user(
 	if rows.Next() {
 		return stored, nil, fmt.Errorf("expected one row for user %q, not several", c.Username)
 	}
-	stored, attributes = b.readUser(columns, values)
-	return stored, attributes, rows.Err()
+	if err := rows.Err(); err != nil {
+		return stored, nil, err
+	}
+	return b.readUser(columns, values)
 }
 
 // readUser splits a row into the password and the attributes.
 func (b *Backend) readUser(
-	columns []string, values []sql.NullString,
-) (stored auth.Stored, attributes map[string][]string) {
+	columns []*sql.ColumnType, values []sql.NullString,
+) (stored auth.Stored, attributes map[string][]string, _ error) {
 	find := func(name string) int {
 		if b.scheme == nil {
 			return -1
 		}
-		return slices.IndexFunc(columns, func(c string) bool { return strings.EqualFold(c, name) })
+		return slices.IndexFunc(columns,
+			func(c *sql.ColumnType) bool { return strings.EqualFold(c.Name(), name) })
 	}
 	hashAt, passwordAt, saltAt := find("password_hash"), find("password"), find(auth.SaltField)
 	if hashAt < 0 {
@@ -232,12 +235,19 @@ func (b *Backend) readUser(
 			stored.Salt = v.String
 		case passwordAt: // a secret must not become an attribute
 		default:
-			if list := auth.SplitList(v.String); len(list) > 0 {
-				attributes[columns[i]] = list
+			list, isArray, err := elementsOf(columns[i], v.String)
+			if err != nil {
+				return stored, nil, err
+			}
+			if !isArray {
+				list = auth.SplitList(v.String)
+			}
+			if len(list) > 0 {
+				attributes[columns[i].Name()] = list
 			}
 		}
 	}
-	return stored, attributes
+	return stored, attributes, nil
 }
 
 // maxGroups limits the number of groups of one user.
@@ -249,13 +259,25 @@ func (b *Backend) groupsOf(ctx context.Context, c *broker.Client) ([]string, err
 		return nil, err
 	}
 	defer rows.Close()
+	columns, err := rows.ColumnTypes()
+	if err != nil {
+		return nil, err
+	}
 	var groups []string
 	for rows.Next() {
 		var group sql.NullString
 		if err := rows.Scan(&group); err != nil {
 			return nil, err
 		}
-		if groups = append(groups, group.String); len(groups) > maxGroups {
+		list, isArray, err := elementsOf(columns[0], group.String)
+		if err != nil {
+			return nil, err
+		}
+		if !isArray {
+			list = []string{group.String}
+		}
+		groups = append(groups, list...)
+		if len(groups) > maxGroups {
 			return nil, fmt.Errorf("expected at most %d groups for user %q", maxGroups, c.Username)
 		}
 	}
