@@ -99,6 +99,7 @@ func TestPasswdEditsAFile(t *testing.T) {
 			map[string]string{"joe": "three", "anne smith": "-two"},
 		},
 		{[]string{"-D", file, "joe"}, "", map[string]string{"anne smith": "-two"}},
+		{[]string{"-D", file, "anne smith"}, "", nil},
 		{
 			[]string{"-cb", "-H", "sha512-pbkdf2", "-I", "3", file, "bob", "four"},
 			"Adding password for user bob\n",
@@ -117,11 +118,62 @@ func TestPasswdEditsAFile(t *testing.T) {
 	}
 }
 
+func TestPasswdKeepsTheUsersThatCreateRemoves(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "users")
+	create := func(user, password string) (stderr string) {
+		t.Helper()
+		status, _, stderr := unioPasswd("-c", "-b", "-H", "sha512", file, user, password)
+		if status != exit.OK {
+			t.Fatalf("%s: status %d, stderr %q", user, status, stderr)
+		}
+		accepts(t, file, map[string]string{user: password})
+		return stderr
+	}
+	stderr := create("lamp", "first") + create("lamp", "amber-3")
+	if _, err := os.Stat(file + ".replaced"); stderr != "" || err == nil {
+		t.Errorf("although nobody is removed, there is a copy or the warning %q", stderr)
+	}
+	stderr = create("door", "cobalt-9")
+	if !strings.Contains(stderr, `"lamp"`) || !strings.Contains(stderr, file+".replaced") {
+		t.Errorf("the warning is %q", stderr)
+	}
+	accepts(t, file+".replaced", map[string]string{"lamp": "amber-3"})
+	for range 2 {
+		create("gate", "jade-1")
+		create("door", "cobalt-9")
+	}
+	accepts(t, file+".replaced",
+		map[string]string{"lamp": "amber-3", "door": "cobalt-9", "gate": "jade-1"})
+	if info, err := os.Stat(file + ".replaced"); err != nil || info.Mode().Perm() != 0o600 {
+		t.Errorf("the copy is %v, %v", info, err)
+	}
+
+	if err := errors.Join(os.Remove(file+".replaced"), os.Mkdir(file+".replaced", 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	if stderr := create("lamp", "amber-3"); !strings.Contains(stderr, "No copy could be kept") {
+		t.Errorf("without a copy, the warning is %q", stderr)
+	}
+}
+
+func TestPasswdNeverLowersTheIterationsUnasked(t *testing.T) {
+	t.Parallel()
+	for before, want := range map[string]string{"101": "ann:$7$20000$", "20001": "ann:$7$20001$"} {
+		file := filepath.Join(t.TempDir(), "passwd")
+		unioPasswd("-cb", "-H", "sha512-pbkdf2", "-I", before, file, "ann", "one")
+		unioPasswd("-b", file, "ann", "two")
+		if text := string(testenv.ReadFile(t, file)); !strings.HasPrefix(text, want) {
+			t.Errorf("after %s iterations, the file has %q", before, text)
+		}
+	}
+}
+
 func TestPasswdHashesAsAsked(t *testing.T) {
 	t.Parallel()
 	for hash, prefix := range map[string]string{
 		"": "joe:$argon2id$v=19$m=7168,t=5,p=1$", "argon2id": "joe:$argon2id$",
-		"sha512-pbkdf2": "joe:$7$1000$", "sha512": "joe:$6$",
+		"sha512-pbkdf2": "joe:$7$20000$", "sha512": "joe:$6$",
 	} {
 		args := []string{"-c", "-b", "-", "joe", "secret"}
 		if hash != "" {

@@ -77,6 +77,45 @@ func (e *Editor) Algorithm() Algorithm {
 	return PBKDF2
 }
 
+// HashOf returns the hash of a user. It is nil if there is no such user, or no readable hash.
+func (e *Editor) HashOf(user string) *Hash {
+	at := e.find(user, 0)
+	if at < 0 {
+		return nil
+	}
+	_, rest, _ := splitLine(e.lines[at])
+	h, _ := parseLineHash(rest)
+	return h
+}
+
+// Names returns the users in the order of their lines, also those without a readable hash.
+func (e *Editor) Names() (names []string) {
+	for _, line := range e.lines {
+		if name, _, kind := splitLine(line); kind == lineUser {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// Merge appends the lines of another file. They replace the lines of the same users, and all equal
+// lines, so that a repetition changes nothing.
+func (e *Editor) Merge(other *Editor) {
+	identity := func(line string) string {
+		if name, _, kind := splitLine(line); kind == lineUser {
+			return name + ":"
+		}
+		return strings.TrimSpace(line)
+	}
+	replaced := map[string]bool{}
+	for _, line := range other.lines {
+		replaced[identity(line)] = true
+	}
+	e.lines = slices.DeleteFunc(e.lines, func(line string) bool { return replaced[identity(line)] })
+	e.endLastLine()
+	e.lines = append(e.lines, other.lines...)
+}
+
 // CheckName returns an error if a user name cannot be in a password file.
 func CheckName(name string) error {
 	switch {

@@ -63,8 +63,9 @@ func (d *Decoy) Like(h *Hash) { d.last.Store(h) }
 func (d *Decoy) Hash() *Hash {
 	like := d.last.Load()
 	if like == nil {
+		// A backend without users must not slow down the logins that it leaves to the next one.
 		like = &Hash{
-			params: params{algorithm: PBKDF2, iterations: DefaultIterations, length: 64},
+			params: params{algorithm: PBKDF2, iterations: FastIterations, length: 64},
 			salt:   make([]byte, newSHA512Salt),
 		}
 	}

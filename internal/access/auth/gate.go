@@ -148,10 +148,17 @@ func (g *Gate) Matches(ctx context.Context, r *Request, h *Hash) (bool, error) {
 	return true, nil
 }
 
-// NewHash waits for the client's turn and then calls the function NewHash with the default number
-// of iterations.
+// NewHash is ReplaceHash for a user without a hash.
 func (g *Gate) NewHash(
 	ctx context.Context, c *broker.Client, a Algorithm, password []byte,
+) (*Hash, error) {
+	return g.ReplaceHash(ctx, c, nil, a, password)
+}
+
+// ReplaceHash waits for the client's turn, and then hashes a password that replaces the hash old,
+// which may be nil. See Hash.NextIterations.
+func (g *Gate) ReplaceHash(
+	ctx context.Context, c *broker.Client, old *Hash, a Algorithm, password []byte,
 ) (*Hash, error) {
 	var memory uint32
 	if a == Argon2id {
@@ -163,7 +170,7 @@ func (g *Gate) NewHash(
 	}
 	defer leave()
 	defer g.compute(c, memory)()
-	return NewHash(a, 0, password)
+	return NewHash(a, old.NextIterations(), password)
 }
 
 // compute counts a hash that needs this much memory, in KiB. The caller calls done after the hash,

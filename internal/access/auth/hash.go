@@ -51,8 +51,22 @@ func ParseAlgorithm(name string) (Algorithm, error) {
 		name, strings.Join(algorithmNames[:], ", "))
 }
 
-// DefaultIterations is the default number of PBKDF2 iterations, as in Mosquitto 2.1.
-const DefaultIterations = 1000
+// The numbers of PBKDF2 iterations in new hashes.
+const (
+	// DefaultIterations is for a password that a person may have chosen. Mosquitto uses as many.
+	DefaultIterations = 20_000
+	// FastIterations is for a long random password, which nobody can guess at any speed.
+	FastIterations = 1000
+)
+
+// NextIterations returns the number of PBKDF2 iterations for the password that replaces h. It is
+// never less than that of h, which is nil for a new user.
+func (h *Hash) NextIterations() int {
+	if h == nil || h.algorithm != PBKDF2 {
+		return DefaultIterations
+	}
+	return max(DefaultIterations, int(h.iterations))
+}
 
 // These limits bound the cost that a hash in a file can cause for each CONNECT packet. They are far
 // above the values in normal use. They prevent a typing mistake from blocking the broker.

@@ -70,7 +70,7 @@ func TestNewHashesHaveMosquittosParameters(t *testing.T) {
 	}{
 		{Argon2id, 0, "$argon2id$v=19$m=7168,t=5,p=1$", 64},
 		{Argon2id, 5, "$argon2id$v=19$m=7168,t=5,p=1$", 64},
-		{PBKDF2, 0, "$7$1000$", 12},
+		{PBKDF2, 0, "$7$20000$", 12},
 		{PBKDF2, 7, "$7$7$", 12},
 		{SHA512, 0, "$6$", 12},
 	} {

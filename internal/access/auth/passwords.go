@@ -71,6 +71,14 @@ func (p *Passwords) Names() []string {
 	return p.names
 }
 
+// HashOf returns the hash of a user, or nil. p may be nil.
+func (p *Passwords) HashOf(user string) *Hash {
+	if p == nil {
+		return nil
+	}
+	return p.users[user]
+}
+
 // Len returns the number of users.
 func (p *Passwords) Len() int { return len(p.users) }
 

@@ -16,12 +16,7 @@ func (s *Security) Check(
 	if !c.HasUsername || password == nil {
 		return auth.Unknown("no user name, or no password"), nil
 	}
-	var hash *auth.Hash
-	s.mu.RLock()
-	if own := s.content.clients[c.Username]; own != nil {
-		hash = own.hash
-	}
-	s.mu.RUnlock()
+	hash := s.hashOf(c.Username)
 	if hash == nil {
 		hash = s.decoy.Hash()
 	} else {
@@ -48,6 +43,16 @@ func (s *Security) Check(
 	return auth.Answer{
 		Verdict: auth.Allow, Reason: "password", Attributes: own.attributes(), Proof: hash.String(),
 	}, nil
+}
+
+// hashOf returns the hash of a client. It is nil if the client is unknown or has no password.
+func (s *Security) hashOf(username string) *auth.Hash {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if own := s.content.clients[username]; own != nil {
+		return own.hash
+	}
+	return nil
 }
 
 // Foresee returns the answer that Check gives for every password. ok is false if the answer depends

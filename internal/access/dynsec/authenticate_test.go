@@ -95,7 +95,9 @@ func (g gate) Matches(_ context.Context, _ *auth.Request, h *auth.Hash) (bool, e
 	return g(h)
 }
 
-func (gate) NewHash(context.Context, *broker.Client, auth.Algorithm, []byte) (*auth.Hash, error) {
+func (gate) ReplaceHash(
+	context.Context, *broker.Client, *auth.Hash, auth.Algorithm, []byte,
+) (*auth.Hash, error) {
 	return nil, errors.New("no hash")
 }
 
@@ -140,8 +142,8 @@ type counter struct {
 	wait   func()
 }
 
-func (g *counter) NewHash(
-	_ context.Context, c *broker.Client, _ auth.Algorithm, password []byte,
+func (g *counter) ReplaceHash(
+	_ context.Context, c *broker.Client, _ *auth.Hash, _ auth.Algorithm, password []byte,
 ) (*auth.Hash, error) {
 	g.hashes++
 	g.wait()

@@ -36,8 +36,9 @@ func (r *request) hash(commands []*value) {
 			continue
 		}
 		if password, ok := v.str("password"); ok && password != "" {
-			h, err := r.options.Gate.NewHash(context.Background(), r.client, auth.PBKDF2,
-				[]byte(password))
+			user, _ := v.str("username")
+			h, err := r.options.Gate.ReplaceHash(context.Background(), r.client, r.hashOf(user),
+				auth.PBKDF2, []byte(password))
 			r.hashes[v] = hashed{h, err}
 		}
 	}
@@ -51,6 +52,9 @@ func (r *request) setHash(c *client, v *value) (fail string) {
 		return internalError
 	}
 	c.hash, c.triple, c.unreadable = h.Hash, true, ""
+	if r.options.PasswordSet != nil {
+		r.options.PasswordSet(c.username)
+	}
 	return ""
 }
 

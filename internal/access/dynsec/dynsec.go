@@ -38,6 +38,9 @@ type Options struct {
 
 	// Changed is called after each change of the rules. Rules then returns the new ones.
 	Changed func()
+	// PasswordSet is called when a command gives a client a password. It may be nil, and must not
+	// call the Security.
+	PasswordSet func(username string)
 	// Clients returns the connected clients of the listeners that use this Security. Disconnect
 	// disconnects one of them.
 	Clients    func() []*broker.Client
@@ -51,8 +54,8 @@ type Options struct {
 // a Gate.
 type Gate interface {
 	Matches(ctx context.Context, r *auth.Request, h *auth.Hash) (bool, error)
-	NewHash(
-		ctx context.Context, c *broker.Client, a auth.Algorithm, password []byte,
+	ReplaceHash(
+		ctx context.Context, c *broker.Client, old *auth.Hash, a auth.Algorithm, password []byte,
 	) (*auth.Hash, error)
 }
 

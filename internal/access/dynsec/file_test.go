@@ -314,3 +314,19 @@ func TestNoFileIsCreatedWithoutAPassword(t *testing.T) {
 		}
 	}
 }
+
+func TestAChangedPasswordKeepsItsIterationsOrGetsMore(t *testing.T) {
+	t.Parallel()
+	for before, want := range map[int]string{101: "20000", 20_001: "20001"} {
+		hash, err := auth.NewHash(auth.PBKDF2, before, []byte("old"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		b := open(t, strings.Replace(empty, "[{",
+			`[{"username":"ann","encoded_password":"`+hash.String()+`"},{`, 1))
+		b.do("setClientPassword username=ann password=new")
+		if got := b.read(); !strings.Contains(got, `"iterations": `+want) {
+			t.Errorf("after %d iterations the file has %s", before, got)
+		}
+	}
+}

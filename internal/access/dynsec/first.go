@@ -142,7 +142,8 @@ func newPassword() string {
 }
 
 func addFirst(g Gate, c *content, username, name, password string, roles ...string) error {
-	h, err := g.NewHash(context.Background(), &broker.Client{}, auth.PBKDF2, []byte(password))
+	h, err := g.ReplaceHash(context.Background(), &broker.Client{}, nil, auth.PBKDF2,
+		[]byte(password))
 	if err != nil {
 		return errors.New("the first password cannot be hashed: " + err.Error())
 	}

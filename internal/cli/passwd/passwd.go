@@ -32,6 +32,7 @@ type call struct {
 	create, batch, remove, upgrade bool
 	hash                           string
 	iterations                     int
+	hasIterations                  bool // -I was given
 	algorithm                      auth.Algorithm
 	in                             io.Reader
 	out, errOut                    io.Writer
@@ -68,7 +69,8 @@ and a new one get argon2id hashes, which only Unio reads.`,
 				_ = cmd.Help()
 				return exit.Reported(exit.Failure)
 			}
-			if p.hash == scramHash && !cmd.Flags().Changed("iterations") {
+			p.hasIterations = cmd.Flags().Changed("iterations")
+			if p.hash == scramHash && !p.hasIterations {
 				p.iterations = scram.DefaultIterations
 			}
 			return p.run(args)
@@ -79,7 +81,8 @@ and a new one get argon2id hashes, which only Unio reads.`,
 	fs.SetInterspersed(false) // a password may begin with a dash
 	fs.BoolVarP(&p.batch, "batch", "b", false,
 		"take the password from the command line, where others may see it")
-	fs.BoolVarP(&p.create, "create", "c", false, "create the file, replacing an existing one")
+	fs.BoolVarP(&p.create, "create", "c", false,
+		"create the file; other users of an existing one move to FILE"+copySuffix)
 	fs.BoolVarP(&p.remove, "delete", "D", false, "delete the user")
 	fs.BoolVarP(&p.upgrade, "upgrade", "U", false,
 		"hash the plain-text passwords in the file")
@@ -228,8 +231,8 @@ func (p *call) setPassword(args []string) error {
 	if len(password) > ask.MaxPassword {
 		return fmt.Errorf("password must be less than %d characters long", ask.MaxPassword+1)
 	}
-	if p.hash == "" && !toStdout {
-		p.algorithm = algorithmOf(path)
+	if !toStdout {
+		p.followFile(path, user)
 	}
 	h, err := p.hashed(password)
 	if err != nil {
@@ -258,6 +261,9 @@ func (p *call) setPassword(args []string) error {
 		_, err = e.WriteTo(p.out)
 		return err
 	}
+	if p.create {
+		p.keepOtherUsers(path, user)
+	}
 	if err := p.save(e, path); err != nil {
 		return err
 	}
@@ -269,13 +275,19 @@ func (p *call) setPassword(args []string) error {
 	return nil
 }
 
-// algorithmOf returns the algorithm for a file that may not exist.
-func algorithmOf(path string) auth.Algorithm {
+// followFile takes the algorithm and the iterations that no flag gives from a file, which may not
+// exist.
+func (p *call) followFile(path, user string) {
 	e, err := auth.OpenEditor(path)
 	if err != nil {
-		return auth.Argon2id
+		return
 	}
-	return e.Algorithm()
+	if p.hash == "" {
+		p.algorithm = e.Algorithm()
+	}
+	if !p.hasIterations && p.hash != scramHash {
+		p.iterations = e.HashOf(user).NextIterations()
+	}
 }
 
 func (p *call) hashed(password []byte) (fmt.Stringer, error) {
