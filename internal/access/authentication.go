@@ -160,10 +160,18 @@ func (a *Access) use(s *security, build *wiring.Build) {
 	a.takesExtra.Store(s.offerExtra())
 	for _, g := range a.guards() {
 		s.bans.Banned = func(b guard.Ban) { a.banned(g, b) }
+		s.bans.Forgiven = func(b guard.Ban) { a.lifted(g, b, ", because the users have changed") }
 		g.Set(s.bans)
 	}
 	a.Authenticator.Set(s.auth)
 	a.dynamic.use(s)
+	a.guard.ForgiveExternal()
+}
+
+// PasswordSet lifts the bans that the failed logins of a user have led to, after it has got a
+// password in dynamic security or in a tenant. tenant is empty for the former.
+func (a *Access) PasswordSet(tenant, user string) {
+	a.guard.Forgive(tenant, slices.Values([]string{user}))
 }
 
 func (a *Access) guards() []*guard.Guard { return []*guard.Guard{a.guard, a.logins} }
@@ -275,7 +283,8 @@ func (a *Access) fault(backend string, err error) {
 // banned logs a ban.
 func (a *Access) banned(g *guard.Guard, b guard.Ban) {
 	until := b.Until.UTC().Format(time.RFC3339)
-	a.log.Warn("Banned " + a.banOf(g, b).String() + " until " + until + ".")
+	a.log.Warn("Banned " + a.banOf(g, b).String() + " until " + until +
+		". Its last login failed for " + b.Cause + ".")
 	a.Audit.Write("ban", a.describeBan(g, b)...)
 }
 
@@ -296,8 +305,9 @@ type Ban struct {
 	User     string // empty means every user name
 	Since    time.Time
 	Until    time.Time
-	Attempts int  // number of failures that led to the ban
-	Admin    bool // it applies to logins at the admin listeners, and not to clients
+	Attempts int    // number of failures that led to the ban
+	Cause    string // why the last of them failed
+	Admin    bool   // it applies to logins at the admin listeners, and not to clients
 }
 
 // String returns what is banned.
@@ -324,7 +334,7 @@ func (a *Access) banOf(g *guard.Guard, b guard.Ban) Ban {
 	}
 	return Ban{
 		Address: text, User: b.User, Since: b.Since, Until: b.Until, Attempts: b.Attempts,
-		Admin: g == a.logins,
+		Cause: b.Cause, Admin: g == a.logins,
 	}
 }
 
@@ -356,10 +366,15 @@ func (a *Access) LiftBan(address, user string, admin bool) bool {
 	}
 	for _, b := range g.Bans() {
 		if o := a.banOf(g, b); o.Address == address && o.User == user && g.Lift(b) {
-			a.log.Info("The ban of " + o.String() + " was lifted.")
-			a.Audit.Write("ban_lifted", a.describeBan(g, b)...)
+			a.lifted(g, b, "")
 			return true
 		}
 	}
 	return false
+}
+
+// lifted logs that a ban has ended early. why continues the sentence, and may be empty.
+func (a *Access) lifted(g *guard.Guard, b guard.Ban, why string) {
+	a.log.Info("The ban of " + a.banOf(g, b).String() + " was lifted" + why + ".")
+	a.Audit.Write("ban_lifted", a.describeBan(g, b)...)
 }

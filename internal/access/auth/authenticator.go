@@ -89,7 +89,8 @@ func New(o Options) *Authenticator {
 
 // Set replaces all options, for the clients that connect from now on. Valid and Recheck report
 // which of the connected clients would now be refused. If a backend is no longer in any chain and
-// has a method Close, it is closed after the last call that uses it has returned.
+// has a method Close, it is closed after the last call that uses it has returned. The Guard
+// forgives the users who are new or have another hash.
 func (a *Authenticator) Set(o Options) {
 	g := newGeneration(o, a.gate)
 	g.owner = a
@@ -98,6 +99,9 @@ func (a *Authenticator) Set(o Options) {
 	a.current = g
 	a.mu.Unlock()
 	if old != nil {
+		if g.Guard != nil {
+			g.Guard.Forgive("", g.usersChangedSince(old))
+		}
 		a.closing.Go(func() { old.retire(g) })
 	}
 }

@@ -28,6 +28,9 @@ type Answer struct {
 	Reason  string
 	// Username is the authenticated user name, for a client that gave none in CONNECT.
 	Username string
+	// DropsUsername says that the login does not prove the user name in CONNECT, so that the client
+	// goes on without one.
+	DropsUsername bool
 	// Attributes are for broker.Client.Attributes. "groups" and "roles" are renamed to "group" and
 	// "role".
 	Attributes map[string][]string

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -390,6 +391,10 @@ type recorder struct {
 }
 
 func (r *recorder) Banned(Login) bool { return r.banned }
+
+func (*recorder) Cause(Login) string { return "banned" }
+
+func (*recorder) Forgive(string, iter.Seq[string]) {}
 
 func (r *recorder) Failed(l Login) time.Duration {
 	r.calls, r.logins =

@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
+	"iter"
 	"net/netip"
 	"slices"
 	"strings"
@@ -77,12 +78,24 @@ type Refusal struct{ Decision *Decision }
 
 // Error returns the answers of the backends and the reason code.
 func (r *Refusal) Error() string {
-	said := r.Decision.Said
-	if len(said) > 1 && said[0].Backend == TransportName && said[0].Answer.Verdict == NotMine {
-		said = said[1:] // it has nothing to do with the refusal
-	}
 	code := ": " + r.Decision.Code.String() // the error of a backend may end with it
-	return r.Decision.who + strings.TrimSuffix((&Decision{Said: said}).String(), code) + code
+	return r.Decision.who + strings.TrimSuffix(r.Decision.cause(), code) + code
+}
+
+// cause returns the answers that have to do with a refusal.
+func (d *Decision) cause() string {
+	said := d.Said
+	if len(said) > 1 && said[0].Backend == TransportName && said[0].Answer.Verdict == NotMine {
+		said = said[1:]
+	}
+	return (&Decision{Said: said}).String()
+}
+
+// isExternal returns the value of Login.IsExternal.
+func (d *Decision) isExternal() bool {
+	return slices.ContainsFunc(d.Said, func(s Said) bool {
+		return s.Backend != TransportName && s.Backend != PasswordFileName && s.Backend != chainName
+	})
 }
 
 // Unwrap returns the reason code for the client, in a broker.OptionError if an option refuses it.
@@ -199,6 +212,9 @@ func (d *Decision) settle(c *broker.Client) {
 	if a.Username != "" {
 		c.Username, c.HasUsername = a.Username, true
 	}
+	if a.DropsUsername {
+		c.Username, c.HasUsername = "", false
+	}
 	c.Attributes, c.Expires = usualNames(a.Attributes), a.Expires
 	if d.proof.backend != "" {
 		c.Auth, c.LoggedIn, c.Granted = d.proof, true, a.Grant != nil
@@ -240,6 +256,14 @@ type Login struct {
 	// Credential identifies the pair of user name and password without revealing it. Equal pairs
 	// have equal values.
 	Credential uint64
+
+	// The fields below are set only for Guard.Failed.
+
+	// Cause says why the login has failed.
+	Cause string
+	// IsExternal says that a backend was asked whose users the Authenticator does not have, so that
+	// it cannot tell whose password a reload has changed.
+	IsExternal bool
 }
 
 // A Guard slows down and bans clients that guess passwords.
@@ -250,6 +274,11 @@ type Guard interface {
 	Failed(Login) time.Duration
 	// Succeeded records a successful login.
 	Succeeded(Login)
+	// Cause describes the failed logins for which a login is banned.
+	Cause(Login) string
+	// Forgive forgets the failed logins of users who have got a password, and lifts the bans that
+	// these have led to. tenant is that of the users, or empty for users at any tenant.
+	Forgive(tenant string, users iter.Seq[string])
 }
 
 // An Explainer is a Guard that also bans for other reasons than failed logins.
@@ -297,6 +326,7 @@ func (g *generation) judge(
 		login.User, login.Tenant = Qualified(c, c.Username), c.TenantName()
 		g.Guard.Succeeded(login)
 	case !d.Allowed && guess && !d.Failed():
+		login.Cause, login.IsExternal = d.cause(), d.isExternal()
 		wait = g.failed(ctx, login)
 	}
 	g.report(c, d)
@@ -325,8 +355,8 @@ func (g *generation) banned(c *broker.Client, login Login) error {
 		return nil
 	}
 	d := &Decision{
-		Banned: true, Code: mqtt.Banned, Said: []Said{{"ban", Denied("banned"), nil}},
-		Option: "auth_ban_attempts",
+		Banned: true, Code: mqtt.Banned, Option: "auth_ban_attempts",
+		Said: []Said{{"ban", Denied(g.Guard.Cause(login)), nil}},
 	}
 	if e, ok := g.Guard.(Explainer); ok {
 		if why := e.WhyBanned(login); why != "" {

@@ -1,7 +1,9 @@
 package auth
 
 import (
+	"bytes"
 	"io"
+	"iter"
 	"sync"
 )
 
@@ -78,5 +80,28 @@ func (g *generation) each(fn func(Backend)) {
 	visit(g.Listener)
 	for _, l := range g.Listeners {
 		visit(l)
+	}
+}
+
+// usersChangedSince yields the users of password files and the extra users who are new, or have
+// another hash than in an earlier generation. It may repeat a name.
+func (g *generation) usersChangedSince(old *generation) iter.Seq[string] {
+	type change struct{ before, after *Passwords }
+	changes := map[change]bool{{old.Extra, g.Extra}: true, {old.Passwords, g.Passwords}: true}
+	for name, l := range g.Listeners {
+		changes[change{old.listener(name).Passwords, l.Passwords}] = true
+	}
+	return func(yield func(string) bool) {
+		for c := range changes {
+			if c.after == nil || c.after == c.before {
+				continue
+			}
+			for name, h := range c.after.users {
+				was := c.before.HashOf(name)
+				if (was == nil || !bytes.Equal(was.sum, h.sum)) && !yield(name) {
+					return
+				}
+			}
+		}
 	}
 }

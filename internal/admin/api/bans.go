@@ -32,6 +32,7 @@ type Ban struct {
 	By       string    `json:"by,omitempty" doc:"the operator; absent for an automatic ban"`
 	Why      string    `json:"why,omitempty" doc:"the operator's reason"`
 	Attempts int       `json:"attempts,omitempty" doc:"failed logins that led to the ban"`
+	Cause    string    `json:"cause,omitempty" doc:"why the last of them failed"`
 	Admin    bool      `json:"admin,omitempty" doc:"it applies to logins at the admin listener, and not to clients"`
 }
 
@@ -79,7 +80,7 @@ func (b bans) all() (all []Ban) {
 		}
 		all = append(all, Ban{
 			ID: guessed + id, User: g.User, Address: g.Address, Since: g.Since.UTC(),
-			Until: g.Until.UTC(), Attempts: g.Attempts, Admin: g.Admin,
+			Until: g.Until.UTC(), Attempts: g.Attempts, Cause: g.Cause, Admin: g.Admin,
 		})
 	}
 	return all
@@ -129,6 +130,9 @@ func (b bans) impose(ctx context.Context, in *struct{ Body NewBan }) (*imposedBa
 	i, err := b.Access.Imposed.Impose(i)
 	if errors.Is(err, guard.ErrFull) {
 		return nil, admin.NewProblem(http.StatusConflict, "too_many", err.Error())
+	}
+	if longer, ok := errors.AsType[*guard.LongerBanError](err); ok {
+		return nil, admin.NewProblem(http.StatusConflict, "longer_ban", longer.Error())
 	}
 	if admin.Disagreement(err) != nil {
 		return nil, admin.Disagreement(err)

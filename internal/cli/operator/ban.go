@@ -30,6 +30,7 @@ func (t *target) ban() *cobra.Command {
 		Short: "Ban clients, or list and lift bans",
 		Long: `Ban disconnects clients and refuses them until the ban expires. It matches a client
 id, a username, or an address or network. If you give several, a client must match all of them.
+A ban does not replace a longer one: lift that first.
 Clients choose their own id, so banning a user or an address is more effective.
 
 Without arguments it lists all bans, including those for failed logins.`,
@@ -100,10 +101,17 @@ func (t *target) impose(
 	if len(clients) == 0 {
 		clients = []string{""}
 	}
+	var longer []error // A client that is banned already must not save the next ones.
 	for _, id := range clients {
 		b.Client = id
 		var text json.RawMessage
-		if err := c.Do(cmd.Context(), http.MethodPost, "/bans", nil, &b, &text); err != nil {
+		err := c.Do(cmd.Context(), http.MethodPost, "/bans", nil, &b, &text)
+		if problem, ok := errors.AsType[*client.Problem](err); ok && problem.Code == "longer_ban" {
+			who := named("client", b.Client, "user", b.User, "address", b.Address)
+			longer = append(longer, fmt.Errorf("%s is %w", who, err))
+			continue
+		}
+		if err != nil {
 			return err
 		}
 		if t.asJSON {
@@ -119,14 +127,14 @@ func (t *target) impose(
 		if err := json.Unmarshal(text, &made); err != nil {
 			return err
 		}
-		_, err := fmt.Fprintf(cmd.OutOrStdout(), "Banned %s%s. 'unio ban --lift %s' lifts the "+
+		_, err = fmt.Fprintf(cmd.OutOrStdout(), "Banned %s%s. 'unio ban --lift %s' lifts the "+
 			"ban.\n",
 			covered(&made.Ban), unlessZero(", and disconnected %d", made.Disconnected), made.ID)
 		if err != nil {
 			return err
 		}
 	}
-	return nil
+	return errors.Join(longer...)
 }
 
 // covered says whom a ban concerns.
@@ -156,6 +164,9 @@ func (t *target) listBans(cmd *cobra.Command, c *client.Client) error {
 			}
 			if b.Admin {
 				why += " at the admin listener"
+			}
+			if b.Cause != "" {
+				why += ", the last for " + b.Cause
 			}
 			return []cell{
 				text(b.ID),

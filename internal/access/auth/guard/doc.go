@@ -19,6 +19,9 @@
 // the name by a certificate or a pre-shared key. The failures of those clients are counted
 // separately.
 //
+// When a user gets a password, the earlier failures with its name no longer count, and the bans
+// that they have led to end.
+//
 // An IPv6 address counts as its /64 network. The number of remembered addresses, user names and
 // pairs is limited; the least recently seen ones are forgotten first. The guard does not store
 // passwords. It stores tags that are useless outside of the process.

@@ -3,6 +3,7 @@ package guard
 import (
 	"cmp"
 	"container/list"
+	"fmt"
 	"hash/maphash"
 	"net/netip"
 	"slices"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/lib/backoff"
+	"github.com/uniomq/unio/internal/lib/clip"
 )
 
 // Options say when the Guard delays answers and bans. Set can replace them at any time.
@@ -25,6 +27,8 @@ type Options struct {
 	Exempt []netip.Prefix
 	// Banned is called for each new ban. It may be nil. It must not call the Guard.
 	Banned func(Ban)
+	// Forgiven is called for each ban that a change of the users has ended. It may be nil.
+	Forgiven func(Ban)
 }
 
 // The limits of the stored data and of bans.
@@ -33,7 +37,8 @@ const (
 	maxOfTenant = maxSubjects / 4 // number of those that one tenant has
 	maxTime     = 24 * time.Hour  // longest duration of a ban, and how long earlier bans count
 	firstDelay  = 50 * time.Millisecond
-	freeDelays  = 2 // number of failures whose answers are not delayed
+	maxCause    = 200 // bytes of Ban.Cause
+	freeDelays  = 2   // number of failures whose answers are not delayed
 	// If so many users have logged in from an address, it is shared and is not banned as a whole.
 	sharedUsers = 5
 )
@@ -58,7 +63,8 @@ type Ban struct {
 	Proved   bool
 	Since    time.Time
 	Until    time.Time
-	Attempts int // number of failures that led to the ban
+	Attempts int    // number of failures that led to the ban
+	Cause    string // why the last of them failed
 }
 
 // Guard counts failed logins. It implements auth.Guard.
@@ -122,7 +128,9 @@ type subject struct {
 	until    time.Time // end of the ban
 	bans     int       // number of consecutive bans
 	known    bool      // for a Pair: the user has logged in from the address
-	attempts int
+	// bannedFor has the failures that led to the last ban, and cause says why the last one failed.
+	bannedFor []failure
+	cause     string
 	// users is the number of users that have logged in from an Address, or of a tenant's there.
 	users int
 
@@ -133,6 +141,9 @@ type subject struct {
 type failure struct {
 	tag uint64
 	at  time.Time
+	// user and tenant are results of Guard.nameTag. user is of the name without its tenant.
+	user, tenant uint32
+	isExternal   bool // This is auth.Login.IsExternal.
 }
 
 // subjects are the subjects of one kind, at most maxSubjects.
@@ -198,23 +209,48 @@ func (g *Guard) exempt(l auth.Login) bool {
 
 // Banned reports whether the login must be refused without checking it.
 func (g *Guard) Banned(l auth.Login) bool {
+	_, isBanned := g.banOf(l)
+	return isBanned
+}
+
+// Cause implements auth.Guard.
+func (g *Guard) Cause(l auth.Login) string {
+	b, isBanned := g.banOf(l)
+	if !isBanned {
+		return "a ban for failed logins has just ended"
+	}
+	whose := "with this user name"
+	if b.Kind != User {
+		whose = "from this address"
+	}
+	return fmt.Sprintf("%d failed logins %s, the last for %s; the ban ends at %s",
+		b.Attempts, whose, b.Cause, b.Until.UTC().Format(time.RFC3339))
+}
+
+// banOf returns the ban that applies to a login.
+func (g *Guard) banOf(l auth.Login) (_ Ban, isBanned bool) {
 	address, user, pair := keysOf(l)
 	tenant := tenantKeyOf(l)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.o.Attempts <= 0 || g.exempt(l) {
-		return false
+		return Ban{}, false
 	}
 	now := time.Now()
 	if p := g.subjects[Pair].find(pair); p != nil && p.known {
-		return now.Before(p.until)
+		return p.ban(Pair), now.Before(p.until)
 	}
-	a, u := g.subjects[Address].find(address), g.subjects[User].find(user)
+	kind, a := Address, g.subjects[Address].find(address)
 	if t := g.subjects[Pair].find(tenant); t != nil && (t.users > 0 || now.Before(t.until)) {
-		a = t // the failures of others at the address say nothing about this tenant
+		kind, a = Pair, t // the failures of others at the address say nothing about this tenant
 	}
-	return l.Address.IsValid() && a != nil && now.Before(a.until) ||
-		l.User != "" && u != nil && now.Before(u.until)
+	if l.Address.IsValid() && a != nil && now.Before(a.until) {
+		return a.ban(kind), true
+	}
+	if u := g.subjects[User].find(user); l.User != "" && u != nil && now.Before(u.until) {
+		return u.ban(User), true
+	}
+	return Ban{}, false
 }
 
 // Succeeded records that a user has logged in from an address.
@@ -260,7 +296,7 @@ func (g *Guard) Failed(l auth.Login) time.Duration {
 		return delay
 	}
 	if p := g.subjects[Pair].find(pair); p != nil && p.known {
-		g.count(Pair, p, l.Credential, now)
+		g.count(Pair, p, l, now)
 		return delay
 	}
 	if a := g.subjects[Address].find(address); l.Address.IsValid() && a.users < sharedUsers {
@@ -269,7 +305,7 @@ func (g *Guard) Failed(l auth.Login) time.Duration {
 	if l.User != "" {
 		u := g.subjects[User].see(user, l.Tenant)
 		u.name = cmp.Or(u.name, nameOf(l.User))
-		g.count(User, u, l.Credential, now)
+		g.count(User, u, l, now)
 	}
 	return delay
 }
@@ -278,11 +314,12 @@ func (g *Guard) Failed(l auth.Login) time.Duration {
 // the address. For the whole address each tenant counts once, which stops the guessing of tenants.
 func (g *Guard) countAtAddress(a *subject, l auth.Login, now time.Time) {
 	if l.Tenant == "" {
-		g.count(Address, a, l.Credential, now)
+		g.count(Address, a, l, now)
 		return
 	}
-	g.count(Pair, g.subjects[Pair].see(tenantKeyOf(l), l.Tenant), l.Credential, now)
-	g.count(Address, a, maphash.String(g.seed, l.Tenant), now)
+	g.count(Pair, g.subjects[Pair].see(tenantKeyOf(l), l.Tenant), l, now)
+	l.Credential = maphash.String(g.seed, l.Tenant)
+	g.count(Address, a, l, now)
 }
 
 // delay returns how long to delay the answer to a failure.
@@ -300,14 +337,17 @@ func (g *Guard) delay(s *subject, now time.Time) time.Duration {
 }
 
 // count records a failure. If the subject has too many failures, count bans it.
-func (g *Guard) count(k Kind, s *subject, tag uint64, now time.Time) {
+func (g *Guard) count(k Kind, s *subject, l auth.Login, now time.Time) {
 	if now.Before(s.until) {
 		return // a login that began before the ban
 	}
 	s.failures = slices.DeleteFunc(s.failures, func(f failure) bool {
-		return now.Sub(f.at) > g.o.Window || f.tag == tag
+		return now.Sub(f.at) > g.o.Window || f.tag == l.Credential
 	})
-	s.failures = append(s.failures, failure{tag, now})
+	s.failures = append(s.failures, failure{
+		tag: l.Credential, at: now, isExternal: l.IsExternal,
+		user: g.nameTag(userWithoutTenant(l)), tenant: g.nameTag(l.Tenant),
+	})
 	if len(s.failures) < g.o.Attempts {
 		return
 	}
@@ -315,7 +355,8 @@ func (g *Guard) count(k Kind, s *subject, tag uint64, now time.Time) {
 		s.bans = 0
 	}
 	length := backoff.Delay(g.o.Time, maxTime, s.bans)
-	s.attempts, s.failures = len(s.failures), nil
+	s.bannedFor, s.failures = s.failures, nil
+	s.cause = clip.End(l.Cause, maxCause)
 	s.bans++
 	s.since, s.until = now, now.Add(length)
 	if g.o.Banned != nil {
@@ -326,7 +367,7 @@ func (g *Guard) count(k Kind, s *subject, tag uint64, now time.Time) {
 func (s *subject) ban(k Kind) Ban {
 	return Ban{
 		Kind: k, Address: s.address, User: cmp.Or(s.name, s.user), Proved: s.proved, Since: s.since,
-		Until: s.until, Attempts: s.attempts,
+		Until: s.until, Attempts: len(s.bannedFor), Cause: s.cause,
 	}
 }
 

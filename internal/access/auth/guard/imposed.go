@@ -62,6 +62,19 @@ const MaxImposed = 1000
 var ErrFull = fmt.Errorf("there are %d bans already: lift some, ban a network, or use the rules",
 	MaxImposed)
 
+// A LongerBanError refuses a ban that would shorten the one that the same clients have.
+type LongerBanError struct{ Ban Imposed }
+
+// Error names the ban that stays, and how to replace it.
+func (e *LongerBanError) Error() string {
+	forEver := ""
+	if e.Ban.Until.IsZero() {
+		forEver = ", for ever"
+	}
+	return fmt.Sprintf("already %s%s: to shorten the ban %s, lift it first", &e.Ban, forEver,
+		e.Ban.ID)
+}
+
 // imposedTable is the table of the store with the bans. The key is Imposed.ID.
 const imposedTable = format.BanTable
 
@@ -214,7 +227,8 @@ func (l *List) Find(login auth.Login) *Imposed {
 }
 
 // Impose adds a ban, or replaces the one for the same clients. The caller sets ID. The ban returned
-// has the ID that it had before, if it replaces one. Impose waits for the store.
+// has the ID that it had before, if it replaces one. If that one would last longer, it stays, and
+// the error is a *LongerBanError. Impose waits for the store.
 func (l *List) Impose(b Imposed) (Imposed, error) {
 	err := l.change(func(all []*entry) ([]*entry, error) { return with(all, &b) })
 	return b, err
@@ -224,7 +238,11 @@ func (l *List) Impose(b Imposed) (Imposed, error) {
 // that.
 func with(all []*entry, b *Imposed) ([]*entry, error) {
 	if i := slices.IndexFunc(all, func(e *entry) bool { return e.sameAs(b) }); i >= 0 {
-		b.ID = all[i].ID
+		old := all[i].dated()
+		if !b.Until.IsZero() && (old.Until.IsZero() || old.Until.After(b.Until)) {
+			return nil, &LongerBanError{old}
+		}
+		b.ID = old.ID
 		all = slices.Delete(all, i, i+1)
 	} else if len(all) >= MaxImposed {
 		return nil, ErrFull

@@ -1,6 +1,7 @@
 package integration_test
 
 import (
+	"encoding/json"
 	"testing"
 	"time"
 
@@ -47,6 +48,26 @@ func TestABannedClientIsDisconnectedAndStaysAway(t *testing.T) {
 	d.do("DELETE", "/bans/"+b.ID, nil, nil)
 	d.connect("bad")
 	d.refused(d.operator, "DELETE", "/bans/"+b.ID, "unknown_ban")
+}
+
+func TestAShortBanDoesNotReplaceALongerOne(t *testing.T) {
+	t.Parallel()
+	d := start(t, nil)
+	forHours := func(hours time.Duration) string {
+		until := time.Now().Add(hours * time.Hour).Format(time.RFC3339)
+		return `{"user":"eve","until":"` + until + `"}`
+	}
+	d.do("POST", "/bans", json.RawMessage(forHours(2)), nil)
+	d.fails("POST", "/bans", forHours(1), "lift it first")
+	d.do("POST", "/bans", json.RawMessage(forHours(3)), nil)
+	var permanent ban
+	d.do("POST", "/bans", map[string]any{"user": "eve"}, &permanent)
+	d.fails("POST", "/bans", forHours(4), "for ever: to shorten the ban "+permanent.ID)
+	var all struct{ Items []struct{ Until time.Time } }
+	d.do("GET", "/bans", nil, &all)
+	if len(all.Items) != 1 || !all.Items[0].Until.IsZero() {
+		t.Errorf("the bans are %+v", all.Items)
+	}
 }
 
 func TestABanMustSayWhoAndMayNotBeOver(t *testing.T) {
