@@ -54,7 +54,7 @@ type AuthJWT struct {
 	Refresh, Leeway                       time.Duration
 	Algorithms                            []string
 	Issuer, Audience, UsernameClaim       string
-	RequireExpiry                         bool
+	RequireExpiry, TrustUsername          bool
 	Checks, Attributes                    [][2]string // claim and value; name and claim
 	ACLClaim                              string
 }

@@ -173,9 +173,17 @@ var authOptions = []Option{
 	authText("auth_jwt_secret_file", "A file with the secret for tokens with HS256, HS384 or "+
 		"HS512. A trailing newline is ignored.",
 		func(a *Auth) *string { return &a.JWT.SecretFile }),
+	authOption(Option{
+		Name: "auth_jwt_trust_username", Kind: Bool, Default: "false",
+		Doc: "Lets a client with a valid token have any username, with the rights of that name. " +
+			"It has no effect with auth_jwt_username_claim, or an auth_jwt_check with %u.",
+	}, func(a *Auth, v value) error {
+		a.JWT.TrustUsername = v.on
+		return nil
+	}),
 	authText("auth_jwt_username_claim", "The claim that contains the username. A client that "+
 		"sends no username gets the one in the token, and a client that sends a different one "+
-		"is refused.",
+		"is refused. By default, a client whose username is not the claim sub logs in without one.",
 		func(a *Auth) *string { return &a.JWT.UsernameClaim }),
 	authText("auth_ldap_base", "The base DN for the user search with auth_ldap_filter.",
 		func(a *Auth) *string { return &a.LDAP.Base }),

@@ -66,6 +66,27 @@ func (a *Access) AlgorithmOf(path string) auth.Algorithm {
 	return auth.PBKDF2 // The change will be refused.
 }
 
+// HashOf returns the hash of a user in a password file that is in force, or nil.
+func (a *Access) HashOf(path, name string) *auth.Hash {
+	users, _ := a.passwords.inForce(path)
+	return users.HashOf(name)
+}
+
+// CheckReachable returns an error if a user of a password file, or of ConsoleFile, could log in at
+// no listener because its name looks like that of a tenant's user.
+func (a *Access) CheckReachable(path, name string) error {
+	users, _ := a.passwords.inForce(path)
+	if users == nil && path != ConsoleFile {
+		return nil // The change will be refused.
+	}
+	return a.Authenticator.CheckReachable(users, name)
+}
+
+// CheckReachable is Access.CheckReachable for a user of the Console.
+func (c *Console) CheckReachable(name string) error {
+	return c.review.access.CheckReachable(ConsoleFile, name)
+}
+
 // Users returns the users of a password file as it is on the disk. It reads the file only if the
 // watcher has seen it change, so that requests do not pile up while its volume hangs.
 func (a *Access) Users(path string) (*auth.Passwords, error) {

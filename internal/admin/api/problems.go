@@ -71,6 +71,20 @@ func (o *Operations) ofSettings(a *admin.API) (all []Finding) {
 	for _, text := range texts {
 		all = append(all, Finding{Kind: "settings", Text: text, Count: 1})
 	}
+	return append(all, o.ofUsernames()...)
+}
+
+// ofUsernames returns the usernames that tokens do not prove, or that nobody can log in with.
+func (o *Operations) ofUsernames() (all []Finding) {
+	add := func(subject, text string) {
+		if text != "" {
+			all = append(all,
+				Finding{Kind: "settings", Subject: subject, Text: text, Count: 1, NeedsLog: true})
+		}
+	}
+	unproved, unreachable := o.Access.Authenticator.UsernameProblems()
+	add("unproved username", unproved)
+	add("unreachable user", unreachable)
 	return all
 }
 

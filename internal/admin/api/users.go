@@ -13,6 +13,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access"
 	"github.com/uniomq/unio/internal/access/auth"
@@ -80,7 +81,7 @@ func (s *Sources) mountUsers(a *admin.API) {
 		"Add a user to a password file, or change the password. Clients with the old one are "+
 			"disconnected"),
 		func(ctx context.Context, in *newFileUser) (*struct{}, error) {
-			return nil, s.setUser(ctx, a, in)
+			return nil, s.setUser(ctx, in)
 		})
 	admin.Add(a, accounts.WriteAccess, admin.Describe(http.MethodDelete, path, "delete-user", tag,
 		"Delete a user from a password file, and disconnect the clients"), s.deleteUser)
@@ -133,10 +134,13 @@ func (s *Sources) passwords(file string) (*auth.Passwords, error) {
 	return s.Access.CurrentUsers(file)
 }
 
-func (s *Sources) setUser(ctx context.Context, a *admin.API, in *newFileUser) error {
+func (s *Sources) setUser(ctx context.Context, in *newFileUser) error {
 	b := &in.Body
 	admin.Note(ctx, slog.String("file", b.File), slog.String("user", b.Name))
 	if err := auth.CheckName(b.Name); err != nil {
+		return admin.Invalid("body.name", err.Error())
+	}
+	if err := s.Access.CheckReachable(b.File, b.Name); err != nil {
 		return admin.Invalid("body.name", err.Error())
 	}
 	algorithm := auth.Argon2id
@@ -151,7 +155,8 @@ func (s *Sources) setUser(ctx context.Context, a *admin.API, in *newFileUser) er
 	if algorithm == auth.PBKDF2 && strings.HasSuffix(b.Password, "\x00") {
 		return admin.Invalid("body.password", "expected a password that does not end in NUL")
 	}
-	h, err := a.NewHashWith(ctx, algorithm, b.Password)
+	from, old := &broker.Client{RemoteAddr: admin.AddressOf(ctx)}, s.Access.HashOf(b.File, b.Name)
+	h, err := s.Access.Gate.ReplaceHash(ctx, from, old, algorithm, []byte(b.Password))
 	if err != nil {
 		return err
 	}

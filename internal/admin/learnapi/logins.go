@@ -142,6 +142,9 @@ func (f *Feature) checkNewUsers(logins []Login) error {
 		if err := auth.CheckName(l.Name); err != nil {
 			return admin.Invalid(field, fmt.Sprintf("%q: %v", l.Name, err))
 		}
+		if err := f.console.CheckReachable(l.Name); err != nil {
+			return admin.Invalid(field, err.Error())
+		}
 		if slices.Contains(taken, l.Name) {
 			return admin.Invalid(field,
 				fmt.Sprintf("the user %q exists: change its password under Users", l.Name))

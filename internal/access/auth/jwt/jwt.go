@@ -9,6 +9,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"unicode"
 
 	gojwt "github.com/golang-jwt/jwt/v5"
@@ -29,11 +30,16 @@ type Backend struct {
 	validator *gojwt.Validator
 	checks    []check
 	keys      *keys
+
+	// needsSubject says that only the claim sub proves a user name.
+	needsSubject bool
+	lastMismatch atomic.Pointer[mismatch]
 }
 
 var (
-	_ auth.Backend   = (*Backend)(nil)
-	_ auth.Validator = (*Backend)(nil)
+	_ auth.Backend         = (*Backend)(nil)
+	_ auth.Validator       = (*Backend)(nil)
+	_ auth.UsernameDropper = (*Backend)(nil)
 )
 
 // New returns a Backend. It fetches the keys of JWKSURL in the background. Until they have arrived,
@@ -49,6 +55,7 @@ func New(o Options) (*Backend, error) {
 		}
 	}
 	b := &Backend{o: o, material: o.material()}
+	b.needsSubject = !o.TrustUsername && !o.ChecksUsername()
 	if b.checks, err = parseChecks(o.Checks); err != nil {
 		return nil, err
 	}
@@ -103,6 +110,12 @@ func (b *Backend) Check(ctx context.Context, r *auth.Request) (auth.Answer, erro
 	if a.Grant, err = b.grant(claims); err != nil {
 		return auth.Denied("the token's " + err.Error()), nil
 	}
+	if a.DropsUsername {
+		b.noteMismatch(r.Client.Username, claims)
+		if b.o.UsernameIsClientID {
+			return auth.Denied("the user name is not the token's sub"), nil
+		}
+	}
 	return a, nil
 }
 
@@ -123,9 +136,11 @@ func (b *Backend) grant(claims gojwt.MapClaims) (*acl.Grant, error) {
 
 // judge checks the claims of a token whose signature and times are valid.
 func (b *Backend) judge(c *broker.Client, claims gojwt.MapClaims) auth.Answer {
-	a := auth.Answer{
-		Verdict: auth.Allow, Reason: "token", Proof: proof{b.material, b.o.ACLClaim, claims},
+	a := auth.Answer{Verdict: auth.Allow, Reason: "token"}
+	if b.needsSubject && !provesName(c, claims) {
+		a.Reason, a.DropsUsername = "token, whose sub is not the user name", true
 	}
+	a.Proof = proof{b.material, b.o.ACLClaim, claims, a.DropsUsername}
 	name := c.Username
 	if claim := b.o.UsernameClaim; claim != "" {
 		var ok bool
@@ -210,14 +225,20 @@ type proof struct {
 	material [sha256.Size]byte
 	aclClaim string
 	claims   gojwt.MapClaims
+	lostName bool // The client has logged in without the user name that it has sent.
 }
 
 // Valid reports whether the client's token would be accepted under the current options. The keys
-// must come from the same source, and the claims must still pass all checks.
+// must come from the same source, and the claims must still pass all checks. A client that would
+// now lose its user name, or might keep the one that it has lost, must log in again.
 func (b *Backend) Valid(c *broker.Client, p any) bool {
 	was, ok := p.(proof)
-	return ok && was.material == b.material && was.aclClaim == b.o.ACLClaim &&
-		b.validator.Validate(was.claims) == nil && b.judge(c, was.claims).Verdict == auth.Allow
+	if !ok || was.material != b.material || was.aclClaim != b.o.ACLClaim ||
+		was.lostName && !b.needsSubject || b.validator.Validate(was.claims) != nil {
+		return false
+	}
+	a := b.judge(c, was.claims)
+	return a.Verdict == auth.Allow && !a.DropsUsername
 }
 
 // isToken reports whether a text looks like a signed token (RFC 7515, 3.1): it has three parts, and

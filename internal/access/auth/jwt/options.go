@@ -38,8 +38,14 @@ type Options struct {
 	AllowNoExpiry bool
 
 	// UsernameClaim is the claim that holds the user name. A client that sends a user name must
-	// send the same one. Empty means that tokens hold no user name.
+	// send the same one. Without it and without a Check with %u, a client loses a user name that
+	// differs from the claim sub.
 	UsernameClaim string
+	// TrustUsername lets a client keep such a name.
+	TrustUsername bool
+	// UsernameIsClientID refuses a client instead of taking its name, because the name has already
+	// become its client id.
+	UsernameIsClientID bool
 	// ACLClaim is the claim that holds the rights of the client. Empty means acl.
 	ACLClaim string
 	// Checks are claims that must have a certain value. If a claim is an array, it must contain the
@@ -57,6 +63,13 @@ type Options struct {
 
 // Check requires a claim to have a value. Value is a template that may contain %u and %c.
 type Check struct{ Claim, Value string }
+
+// ChecksUsername reports whether a claim is compared with the user name.
+func (o *Options) ChecksUsername() bool {
+	checks, _ := parseChecks(o.Checks) // New reports the error.
+	return o.UsernameClaim != "" ||
+		slices.ContainsFunc(checks, func(c check) bool { return c.value.Has('u') })
+}
 
 // DefaultRefresh is the time between two fetches of keys.
 const DefaultRefresh = time.Hour

@@ -88,7 +88,8 @@ func (x *listener) jwt() {
 		Secret: x.secret("auth_jwt_secret_file", a.SecretFile), Algorithms: a.Algorithms,
 		Issuer: a.Issuer, Audience: a.Audience, Leeway: a.Leeway,
 		AllowNoExpiry: !a.RequireExpiry, UsernameClaim: a.UsernameClaim, ACLClaim: a.ACLClaim,
-		Attributes: map[string]string{},
+		Attributes: map[string]string{}, TrustUsername: a.TrustUsername,
+		UsernameIsClientID: x.cfg.Listeners[x.index].UsernameAsClientID,
 	}
 	for _, path := range a.KeyFiles {
 		o.Keys = append(o.Keys, x.file("auth_jwt_key_file", path))
@@ -102,11 +103,9 @@ func (x *listener) jwt() {
 	for _, c := range a.Attributes {
 		o.Attributes[c[0]] = c[1]
 	}
-	if a.UsernameClaim == "" && !slices.ContainsFunc(a.Checks, func(c [2]string) bool {
-		return strings.Contains(c[1], "%u")
-	}) {
-		x.warn(option, "any token lets its client in under any user name that no backend before "+
-			"jwt knows: give auth_jwt_username_claim, or an auth_jwt_check with %u")
+	if a.TrustUsername && !o.ChecksUsername() {
+		x.warn("auth_jwt_trust_username", "any token lets its client in under any user name that "+
+			"no backend before jwt knows: give auth_jwt_username_claim instead")
 	}
 	if len(x.mistakes) > before {
 		return

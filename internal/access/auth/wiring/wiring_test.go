@@ -134,17 +134,16 @@ func TestMistakesInOptionsAreReportedOnce(t *testing.T) {
 	}
 }
 
-// TestTokensWithoutAUserNameGiveAWarning checks the warning for tokens without a user name: a
-// client with such a token may use any name.
-func TestTokensWithoutAUserNameGiveAWarning(t *testing.T) {
+func TestTrustingAnyUserNameGivesAWarning(t *testing.T) {
 	t.Parallel()
 	secret := filepath.Join(t.TempDir(), "secret")
 	servertest.Write(t, secret, strings.Repeat("s", 32))
 	for line, want := range map[string]int{
 		"": 1, "auth_jwt_username_claim sub": 0, "auth_jwt_check sub %u": 0,
-		"auth_jwt_check client_id %c": 1,
+		"auth_jwt_check sub ${username}": 0, "auth_jwt_check client_id %c": 1,
 	} {
-		b := NewMaker(auth.NewGate(), nil).Begin(parse(t, "auth_jwt_secret_file "+secret, line))
+		b := NewMaker(auth.NewGate(), nil).Begin(parse(t, "auth_jwt_secret_file "+secret,
+			"auth_jwt_trust_username true", line))
 		chain(t, b, 0)
 		if w := b.Warnings(); len(w) != want ||
 			want > 0 && !strings.Contains(w[0].String(), "auth_jwt_username_claim") {
