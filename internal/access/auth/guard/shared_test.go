@@ -155,6 +155,14 @@ func TestAllListsAgreeAfterEachChange(t *testing.T) {
 				Since: now, Until: now.Add(time.Duration(1+random.IntN(30)) * time.Minute),
 			}
 			i := slices.IndexFunc(want, func(old Imposed) bool { return old.Client == b.Client })
+			if i >= 0 && b.Until.Before(want[i].Until) {
+				for _, l := range []*List{alone, node} {
+					if _, err := l.Impose(b); !errors.As(err, new(*LongerBanError)) {
+						t.Fatalf("step %d: a shorter ban gets %v", step, err)
+					}
+				}
+				b.Until = want[i].Until
+			}
 			var err error
 			switch kind := random.IntN(3); {
 			case i >= 0 && kind == 0:
