@@ -75,6 +75,7 @@ auth_jwt_algorithms ES256 HS512 EdDSA
 auth_jwt_attribute groups
 auth_jwt_audience a
 auth_jwt_check client %c
+auth_jwt_trust_username true
 auth_jwt_issuer i
 auth_jwt_leeway 5
 auth_jwt_require_expiry false
