@@ -290,7 +290,7 @@ func (s *Server) make() {
 	s.access.OnDeletedClients(s.endDeletedClients)
 	s.tenants = tenant.New(tenant.Options{
 		Log: log, Broker: b, Authorizer: s.access.Judge(), Gate: s.access.Gate,
-		Nodes: s.nodes, Disown: s.admin.DeleteTenant,
+		Nodes: s.nodes, Disown: s.admin.DeleteTenant, PasswordSet: s.access.PasswordSet,
 		Values: values, Remover: s.remover,
 	})
 	s.access.Tenants = s.tenants

@@ -255,7 +255,7 @@ func (c *conn) refuseDirect(bt *batch, d *store.Delivery) error {
 		return ErrNotConnected
 	case len(c.directs()) >= maxDirects:
 		return errTooManyDirects
-	case !c.mayReceive(bt, bt.message.topic, len(bt.message.payload), d):
+	case !c.mayReceiveDirectly(bt, bt.message.topic, len(bt.message.payload), d.QoS):
 		c.b.drop(c.sub, DropUnauthorized, d.Message.Topic, "")
 		return errDirectDenied
 	case !c.fits(bt, d):

@@ -189,6 +189,9 @@ type Access struct {
 	// Alias says that Topic is another name for something that is already allowed. So only a rule
 	// that denies this name matters.
 	Alias bool
+	// Direct says that the question is about a message for this client alone, which needs no
+	// subscription: see Broker.Answer and Session.SendDirect.
+	Direct bool
 	// Existing says that the question is about a subscription that the session has already, after a
 	// Recheck or when the session is resumed. A denial ends that subscription. An Authorizer that
 	// decides only at SUBSCRIBE allows it.

@@ -118,7 +118,7 @@ func (b *Broker) Answer(to *Client, topic string, payload []byte) bool {
 	switch {
 	case c.phase != session.Live:
 		return false
-	case !c.mayReceive(bt, []byte(topic), len(payload), new(store.Delivery)):
+	case !c.mayReceiveDirectly(bt, []byte(topic), len(payload), 0):
 	case p.Size(c.version) > int(c.maxPacket):
 		cause = DropTooLarge
 	case c.Load() >= bt.maxBuffered():

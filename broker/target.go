@@ -57,6 +57,13 @@ func (c *conn) sendWaiting() {
 	c.fetch(bt)
 }
 
+// mayReceiveDirectly is mayReceive for a message that needs no subscription.
+func (who *identity) mayReceiveDirectly(bt *batch, name []byte, size int, qos byte) bool {
+	return bt.judged(ActionReceive, bt.o.may(&Access{
+		Client: who.client, Action: ActionReceive, Topic: name, QoS: qos, Size: size, Direct: true,
+	}))
+}
+
 // mayReceive asks the Authorizer whether the client may get a message with this topic name and
 // payload size.
 func (who *identity) mayReceive(bt *batch, name []byte, size int, d *store.Delivery) bool {

@@ -20,7 +20,7 @@ const stormTimeout = 5 * time.Minute
 const stormText = "\n## Reconnect storm\n\nClients with persistent sessions have subscribed, and " +
 	"the broker is restarted. Then all of them connect at the\nsame moment, from 250 addresses, " +
 	"with TLS (X25519) and each with its own password. All brokers read the same\npassword file: " +
-	"PBKDF2 with 1,000 iterations, the default of `mosquitto_passwd`. An attempt times out after " +
+	"PBKDF2 with 1,000 iterations, as for random passwords. An attempt times out after " +
 	"30\nseconds, and the next one follows a second after a failure. A client is served when " +
 	"CONNACK says that its\nsession is present. The times include the broker's start. To save " +
 	"time, the sessions are created without TLS\nand passwords. Counts are those of the worst " +
@@ -102,7 +102,7 @@ func (l *lab) writePasswords() (string, error) {
 	var b strings.Builder
 	for i := range stormClients(l.quick) {
 		number := strconv.Itoa(i)
-		hash, err := auth.NewHash(auth.PBKDF2, 0, []byte(stormPassword+number))
+		hash, err := auth.NewHash(auth.PBKDF2, auth.FastIterations, []byte(stormPassword+number))
 		if err != nil {
 			return "", err
 		}

@@ -145,7 +145,7 @@ func writeLoginFiles(folder string) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	hash, err := auth.NewHash(auth.PBKDF2, 0, []byte(password))
+	hash, err := auth.NewHash(auth.PBKDF2, auth.FastIterations, []byte(password))
 	if err != nil {
 		return nil, err
 	}

@@ -33,6 +33,8 @@ type dynamicSecurity struct {
 	// deleted is dynsec.Options.Deleted.
 	deleted func(by *broker.Client, usernames []string)
 
+	// passwordSet is dynsec.Options.PasswordSet.
+	passwordSet func(user string)
 	// listeners holds a map that is never changed after it was stored.
 	listeners atomic.Pointer[map[string]*dynsec.Security]
 
@@ -176,6 +178,7 @@ func (s *security) openDynsec(o *opener, from config.DynamicSecurity) (*dynsec.S
 	}
 	if d := o.dynamic; d != nil {
 		options.Changed, options.Disconnect, options.Deleted = d.changed, d.disconnect, d.deleted
+		options.PasswordSet = d.passwordSet
 		options.Clients = func() []*broker.Client { return d.clients(sec) }
 	}
 	sec, warnings, err := dynsec.Open(options)

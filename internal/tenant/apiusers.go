@@ -48,6 +48,9 @@ type passwordChange struct {
 	}
 }
 
+// changedUser names a user who has got a password, for the other nodes.
+type changedUser struct{ Tenant, User string }
+
 // userRoutes adds the operations about the users of a tenant.
 func (ts *Tenants) userRoutes(a *admin.API) {
 	const all, one = "/tenants/{name}/users", "/tenants/{name}/users/{user}"
@@ -88,8 +91,8 @@ func (n *NamedUser) check(ctx context.Context) error {
 	return n.Named.check(ctx)
 }
 
-// putUser adds a user or changes a password. It always uses the same hash function, so that the
-// time of a login does not reveal which users exist.
+// putUser adds a user or changes a password. All new hashes cost the same, so that the time of a
+// login does not reveal which users exist.
 func (ts *Tenants) putUser(ctx context.Context, in *passwordChange) (*struct{}, error) {
 	if err := in.check(ctx); err != nil {
 		return nil, err
@@ -104,7 +107,12 @@ func (ts *Tenants) putUser(ctx context.Context, in *passwordChange) (*struct{}, 
 	if err != nil {
 		return nil, admin.Invalid("body.password", err.Error())
 	}
-	return nil, Problem(ts.setUser(ctx, in.Name, in.User, hash.String()))
+	if err := ts.setUser(ctx, in.Name, in.User, hash.String()); err != nil {
+		return nil, Problem(err)
+	}
+	// A node that misses this keeps its bans until they end.
+	_, _ = ts.passwordRequest.Send(ctx, changedUser{in.Name, in.User}, "")
+	return nil, nil
 }
 
 // deleteUser also ends what is left of a user that is gone already.

@@ -46,6 +46,8 @@ type Options struct {
 	Authorizer broker.Authorizer
 	// Gate bounds the CPU time that is spent on hashing passwords.
 	Gate *auth.Gate
+	// PasswordSet is called on each node when a user of a tenant has got a password.
+	PasswordSet func(tenant, user string)
 	// Machines reaches the nodes of the cluster.
 	Nodes *fanout.Nodes
 	// Values is the cluster's key-value store, which has the tenants, their users and their usage.
@@ -73,6 +75,8 @@ type Tenants struct {
 	// changeRequest tells the nodes that the state, limits, rules or users of the named tenant have
 	// changed.
 	changeRequest *fanout.Request[string, struct{}]
+	// passwordRequest calls Options.PasswordSet on the nodes.
+	passwordRequest *fanout.Request[changedUser, struct{}]
 	// endSessionsRequest asks the nodes to end the sessions of the named tenants, which are being
 	// deleted.
 	endSessionsRequest *fanout.Request[[]string, endedSessions]
@@ -123,6 +127,11 @@ func New(o Options) *Tenants {
 		userCounts: make(map[string]int),
 	}
 	ts.changeRequest = fanout.AddInternal(o.Nodes, "tenant-changed", ts.onChangeAnnounced)
+	ts.passwordRequest = fanout.AddInternal(o.Nodes, "tenant-password",
+		func(_ context.Context, changed changedUser) (struct{}, error) {
+			o.PasswordSet(changed.Tenant, changed.User)
+			return struct{}{}, nil
+		})
 	ts.endSessionsRequest = fanout.AddInternal(o.Nodes, "tenant-clear", ts.endLocalSessions)
 	ts.flushUsageRequest = fanout.AddInternal(o.Nodes, "tenant-usage",
 		func(ctx context.Context, name string) (struct{}, error) {

@@ -141,7 +141,7 @@ func BenchmarkRollout(b *testing.B) {
 }
 
 func users(s *site) string {
-	h, err := auth.NewHash(auth.PBKDF2, 0, []byte("x"))
+	h, err := auth.NewHash(auth.PBKDF2, auth.FastIterations, []byte("x"))
 	s.check(err)
 	return "ann:" + h.String()
 }

@@ -123,7 +123,7 @@ func (a *observingAuthorizer) Authorize(q broker.Access) bool {
 	// Messages on a broker that only learns take the shortest way.
 	onlyLearns := a.all.trial == nil && a.all.recorder != nil && q.Client.Tenant == nil
 	switch {
-	case onlyLearns && q.Action == broker.ActionReceive && !q.Client.Bridge:
+	case onlyLearns && q.Action == broker.ActionReceive && !q.Client.Bridge && !q.Direct:
 	case onlyLearns && q.Action == broker.ActionPublish && !q.Source:
 		a.all.recorder.record(&q)
 	default:
@@ -199,7 +199,7 @@ func (o observer) observe(q *broker.Access, readsDirectly bool) {
 	case broker.ActionPublish, broker.ActionWill, broker.ActionSubscribe:
 		o.recorder.record(q)
 	case broker.ActionReceive:
-		if readsDirectly || isLink(q.Client) {
+		if readsDirectly || q.Direct || isLink(q.Client) {
 			o.recorder.record(&broker.Access{
 				Client: q.Client, Action: broker.ActionSubscribe, Topic: q.Topic,
 				Spelled: q.Spelled,

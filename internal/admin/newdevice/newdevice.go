@@ -63,7 +63,6 @@ var (
 // operation adds devices.
 type operation struct {
 	api.Sources
-	admin          *admin.API
 	ids            *ClientIDs
 	decide         func(explain.Question) (*explain.Answer, error)
 	uncheckedNames *fanout.Request[struct{}, []string]
@@ -74,7 +73,7 @@ func Mount(
 	a *admin.API, s api.Sources, ids *ClientIDs,
 	decide func(explain.Question) (*explain.Answer, error),
 ) {
-	o := &operation{Sources: s, admin: a, ids: ids, decide: decide}
+	o := &operation{Sources: s, ids: ids, decide: decide}
 	o.uncheckedNames = fanout.Add(s.Nodes, "unchecked-usernames", o.uncheckedNamesHere)
 	admin.Add(a, accounts.WriteAccess, admin.Describe(http.MethodPost, "/devices", "add-device",
 		"Users", "Create a login with rights to its own topics, and get what to paste"),
@@ -112,7 +111,7 @@ func (o *operation) add(ctx context.Context, d *NewDevice) (*AddedDevice, error)
 		device.Key, err = o.issueCertificate(added)
 	} else {
 		added.Password = rand.Text()[:passwordLength]
-		device.Hash, err = o.admin.NewHash(ctx, added.Password)
+		device.Hash, err = auth.NewHash(auth.PBKDF2, auth.FastIterations, []byte(added.Password))
 	}
 	if err != nil {
 		return nil, err
@@ -185,6 +184,9 @@ func (o *operation) checkNameIsFree(ctx context.Context, d *NewDevice) (doubts [
 	if !d.Cert && !o.Console.TakesUsers() {
 		return nil, admin.NewProblem(http.StatusConflict, "no_listener",
 			access.ErrNoListener.Error()+". Create the login where the others are")
+	}
+	if err := o.Console.CheckReachable(d.Name); err != nil {
+		return nil, admin.Invalid("body.name", err.Error())
 	}
 	found := o.Console.FindUser(ctx, o.Config(), d.Name)
 	if len(found.Places) > 0 {

@@ -169,6 +169,17 @@ type rows struct {
 func (r rows) Columns() []string { return r.columns }
 func (r rows) Close() error      { return r.link.call(r.inner.Close) }
 
+// ColumnTypeDatabaseTypeName implements driver.RowsColumnTypeDatabaseTypeName.
+func (r rows) ColumnTypeDatabaseTypeName(column int) (name string) {
+	if typed, ok := r.inner.(driver.RowsColumnTypeDatabaseTypeName); ok {
+		_ = r.link.call(func() error { // After a panic of the driver, Next fails too.
+			name = typed.ColumnTypeDatabaseTypeName(column)
+			return nil
+		})
+	}
+	return name
+}
+
 func (r rows) Next(to []driver.Value) error {
 	return r.link.call(func() error { return r.inner.Next(to) })
 }
