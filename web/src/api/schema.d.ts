@@ -746,6 +746,40 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/erasures": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Erase the messages of a filter from all streams, and from the copies for an undo. It also requires the scope flows:write */
+        post: operations["erase-messages"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/erasures/preview": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Count the messages of a filter in all streams, and in the copies for an undo */
+        post: operations["preview-erasure"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/explain": {
         parameters: {
             query?: never;
@@ -2275,7 +2309,7 @@ export interface paths {
         /** Add a user, or change the password. Clients with the old one are disconnected */
         put: operations["set-tenant-user"];
         post?: never;
-        /** Delete a user, and disconnect the clients */
+        /** Delete a user, and end its sessions and delayed messages */
         delete: operations["delete-tenant-user"];
         options?: never;
         head?: never;
@@ -2573,7 +2607,7 @@ export interface paths {
         /** Add a user to a password file, or change the password. Clients with the old one are disconnected */
         put: operations["set-user"];
         post?: never;
-        /** Delete a user from a password file, and disconnect the clients */
+        /** Delete a user from a password file, and end its sessions and delayed messages */
         delete: operations["delete-user"];
         options?: never;
         head?: never;
@@ -2706,14 +2740,18 @@ export interface components {
             missing?: string[];
         };
         AddedDevice: {
+            /** @description in PEM, if cert was set */
+            certificate?: string;
             /** Format: date-time */
             created: string;
             /** @description at most one with TLS, which comes first, and one without */
             endpoints: components["schemas"]["DeviceEndpoint"][];
             /** @description the ACL and rules files that have got lines for the device */
             files?: string[];
+            /** @description the certificate's private key in PEM, shown only now */
+            key?: string;
             name: string;
-            /** @description shown only now */
+            /** @description shown only now; empty for a device with a certificate */
             password: string;
             /** @description the filters that it may use, beginning with its own */
             topics: string[];
@@ -2755,6 +2793,8 @@ export interface components {
             attempts?: number;
             /** @description the operator; absent for an automatic ban */
             by?: string;
+            /** @description why the last of them failed */
+            cause?: string;
             /** @description the client id */
             client?: string;
             id: string;
@@ -2965,6 +3005,13 @@ export interface components {
             cause?: string;
             /**
              * Format: date-time
+             * @description when that certificate expires
+             */
+            certificate_expires?: string;
+            /** @description the CA that has signed the certificate of a connected client */
+            certificate_issuer?: string;
+            /**
+             * Format: date-time
              * @description when an offline client's session expires; absent: never
              */
             expires?: string;
@@ -3071,6 +3118,13 @@ export interface components {
             by?: "client" | "network" | "broker";
             /** @description why it disconnected, as one of a few fixed texts */
             cause?: string;
+            /**
+             * Format: date-time
+             * @description when that certificate expires
+             */
+            certificate_expires?: string;
+            /** @description the CA that has signed the certificate of a connected client */
+            certificate_issuer?: string;
             clean_start: boolean;
             /**
              * Format: date-time
@@ -3551,6 +3605,46 @@ export interface components {
             payload: string;
             /** @description a name from /schemas */
             schema: string;
+        };
+        Ended: {
+            /**
+             * Format: int64
+             * @description how many delayed messages are cancelled
+             */
+            delayed: number;
+            /** @description why some may be left; repeating the request ends them */
+            incomplete?: string;
+            /**
+             * Format: int64
+             * @description how many sessions have ended, with their queued messages and delayed wills
+             */
+            sessions: number;
+        };
+        Erasure: {
+            /** @description more follows: repeat the request with it */
+            cursor?: string;
+            /** @description those with matching messages, or with an error; one may be on several pages */
+            holders: components["schemas"]["ErasureHolder"][];
+            /** @description on the last page: the filter matches a retained message, which stays */
+            retained?: boolean;
+            /** @description the first 20 */
+            topics: string[];
+        };
+        ErasureHolder: {
+            /** @description why it may have further messages of the filter */
+            error?: string;
+            /** @enum {string} */
+            kind: "stream" | "undo";
+            /** Format: int64 */
+            messages: number;
+            /** @description of the stream, as TENANT+NAME if it is another tenant's; or the id of the deletion */
+            name: string;
+        };
+        ErasureRequest: {
+            /** @description that of the previous page */
+            cursor?: string;
+            /** @description a topic filter */
+            filter: string;
         };
         ErrorDetail: {
             /** @description Where the error occurred, e.g. 'body.items[3].tags' or 'path.thing-id' */
@@ -4102,6 +4196,8 @@ export interface components {
             attempts?: number;
             /** @description the operator; absent for an automatic ban */
             by?: string;
+            /** @description why the last of them failed */
+            cause?: string;
             /** @description the client id */
             client?: string;
             /**
@@ -4468,6 +4564,8 @@ export interface components {
             why?: string;
         };
         NewDevice: {
+            /** @description give it a certificate instead of a password */
+            cert?: boolean;
             /** @description create it even if that locks out clients whose usernames are not checked so far, or a backend does not answer whether it has the name */
             force?: boolean;
             /** @description the name or address at which the device reaches the broker; by default an address of the broker */
@@ -5116,6 +5214,8 @@ export interface components {
             warnings: string[];
         };
         SecurityAnswer: {
+            /** @description what has ended with the clients of deleteClient */
+            ended?: components["schemas"]["Ended"];
             responses: components["schemas"]["SecurityResponse"][];
         };
         SecurityCommands: {
@@ -9028,6 +9128,132 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["SecurityAnswer"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "erase-messages": {
+        parameters: {
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ErasureRequest"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Erasure"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "preview-erasure": {
+        parameters: {
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ErasureRequest"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Erasure"];
                 };
             };
             /** @description Unauthorized */
@@ -15507,12 +15733,14 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description No Content */
-            204: {
+            /** @description OK */
+            200: {
                 headers: {
                     [name: string]: unknown;
                 };
-                content?: never;
+                content: {
+                    "application/json": components["schemas"]["Ended"];
+                };
             };
             /** @description Unauthorized */
             401: {
@@ -17118,12 +17346,14 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description No Content */
-            204: {
+            /** @description OK */
+            200: {
                 headers: {
                     [name: string]: unknown;
                 };
-                content?: never;
+                content: {
+                    "application/json": components["schemas"]["Ended"];
+                };
             };
             /** @description Unauthorized */
             401: {
