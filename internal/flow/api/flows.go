@@ -60,8 +60,9 @@ func (f Feature) Routes(a *admin.API, m *fanout.Nodes) {
 	addOwned(a, accounts.WriteFlows, admin.Describe(http.MethodPut, path, "set-flow", flowsTag,
 		"Create or replace a flow"), func(ctx context.Context, in *newFlow) (*struct{}, error) {
 		admin.Note(ctx, slog.String("sql", in.Body.SQL), slog.String("user", in.Body.User))
-		if in.Body.User == "" && !admin.CallerOf(ctx).May(accounts.ReadPayloads) {
-			return changed(ctx, in.Name, errNeedsPayloads("the flow has no user"))
+		mayRead := admin.CallerOf(ctx).May(accounts.ReadPayloads)
+		if !mayRead && s.Flows.IsUnconfined(in.Name, in.Body.User) {
+			return changed(ctx, in.Name, errNeedsPayloads("the flow"))
 		}
 		in.Body.ByAdmin = isAdmin(ctx)
 		err := s.Flows.SetFlow(in.Name, in.Body)
@@ -86,10 +87,9 @@ func (f Feature) Routes(a *admin.API, m *fanout.Nodes) {
 		flowsTag, "Create a connector, or replace all its keys. The keys are the same as in "+
 			"flow_file"),
 		func(ctx context.Context, in *newConnector) (*struct{}, error) {
-			name := s.Flows.FlowWithoutUser(in.Name)
+			name := s.Flows.UnconfinedFlow(in.Name)
 			if name != "" && !admin.CallerOf(ctx).May(accounts.ReadPayloads) {
-				return changed(ctx, in.Name,
-					errNeedsPayloads("the flow "+name+" uses the connector, and has no user"))
+				return changed(ctx, in.Name, errNeedsPayloads("the connector's flow "+name))
 			}
 			return changed(ctx, in.Name, s.Flows.SetConnectorAs(isAdmin(ctx), in.Name, in.Body))
 		})
@@ -127,11 +127,12 @@ func isAdmin(ctx context.Context) bool {
 	return c.Tenant == "" && c.May(accounts.WriteAccess)
 }
 
-// errNeedsPayloads refuses to let a caller who may not read payloads choose where a flow without a
-// user sends them.
-func errNeedsPayloads(why string) error {
+// errNeedsPayloads refuses to let a caller who may not read payloads choose where an unconfined
+// flow sends them.
+func errNeedsPayloads(subject string) error {
 	return admin.NewProblem(http.StatusForbidden, "not_allowed",
-		why+", so this also needs the scope "+string(accounts.ReadPayloads))
+		subject+" has no user that the access rules confine to some topics, so this also needs "+
+			"the scope "+string(accounts.ReadPayloads))
 }
 
 func changed(ctx context.Context, name string, err error) (*struct{}, error) {

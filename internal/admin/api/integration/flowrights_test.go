@@ -76,14 +76,16 @@ func TestNobodyForgesEventsOrLetters(t *testing.T) {
 	d.gets(sub, `out {"topic":"$aws/events/thing/bridged"}`)
 }
 
-func TestAFlowWithoutAUserNeedsTheRightToReadPayloads(t *testing.T) {
+func TestAFlowWithoutAConfinedUserNeedsTheRightToReadPayloads(t *testing.T) {
 	t.Parallel()
 	d := start(t, nil)
+	const rules = "allow read user=ann topic=in/#\ndeny read user=ann priority=-1\ndefault pass\n"
+	d.do("PUT", "/rules/console", map[string]string{"text": rules}, nil)
 	writer, reader := d.key("flows:write"), d.key("flows:write", "payloads:read")
 	hook := flow.Keys{"type": "http", "url": "https://hooks.invalid/"}
 	all := flow.Definition{SQL: `SELECT * FROM "in/#"`, Actions: []flow.Keys{{"connector": "hook"}}}
-	ofAnn := all
-	ofAnn.User = "ann"
+	ofAnn, ofNobody := all, all
+	ofAnn.User, ofNobody.User = "ann", "made up"
 	put := func(key *adminclient.Client, path string, body any, isAllowed bool) {
 		t.Helper()
 		err := key.Do(t.Context(), "PUT", path, nil, body, nil)
@@ -93,6 +95,7 @@ func TestAFlowWithoutAUserNeedsTheRightToReadPayloads(t *testing.T) {
 	}
 	put(writer, "/connectors/hook", hook, true)
 	put(writer, "/flows/all", all, false)
+	put(writer, "/flows/all", ofNobody, false)
 	put(writer, "/flows/all", ofAnn, true)
 	put(writer, "/connectors/hook", hook, true)
 	put(reader, "/flows/all", all, true)
