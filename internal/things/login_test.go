@@ -138,7 +138,7 @@ func TestTheAWSAPIAllowsWhatPoliciesAllow(t *testing.T) {
 // The lines are those of the manual, with a file in place of the pool's URL.
 func TestAUserOfCognitoGetsAPolicy(t *testing.T) {
 	t.Parallel()
-	manual := string(testenv.ReadFile(t, "../../docs/things.md"))
+	manual := string(testenv.ReadFile(t, "../../docs/things-policies.md"))
 	_, lines, _ := strings.Cut(manual, "/.well-known/jwks.json\n")
 	lines, _, _ = strings.Cut(lines, "```")
 	s := newSite(t, "auth_jwt_jwks_file DIR/jwks", lines)
