@@ -23,6 +23,14 @@ func (n *knownNames) hasPassword(name string) bool {
 	return n.passwords != nil && n.passwords.Has(name)
 }
 
+func (n *knownNames) isRemoved(name string) bool {
+	_, found := slices.BinarySearch(n.removed, name)
+	return found
+}
+
+// IsRemoved reports whether a name has had a user, and is refused until it has one again.
+func (c *Console) IsRemoved(name string) bool { return c.names.Load().isRemoved(name) }
+
 // HasUser reports whether the console has a password or a certificate for a name.
 func (c *Console) HasUser(name string) bool {
 	known := c.names.Load()
@@ -52,7 +60,7 @@ func (c *Console) RefusesName(client *broker.Client, backend string) (why string
 		return ""
 	}
 	known, name := c.names.Load(), client.Username
-	if _, isRemoved := slices.BinarySearch(known.removed, name); isRemoved {
+	if known.isRemoved(name) {
 		return "the user was removed, and its name is refused until it is added again"
 	}
 	switch {

@@ -134,7 +134,8 @@ func (r *Remover) endOnce(ctx context.Context, u Users, total *Ended) error {
 	case sharded.Complete(shards...):
 		return nil
 	case len(answers.Missing) > 0:
-		return fmt.Errorf("these nodes have not answered: %s", strings.Join(answers.Missing, ", "))
+		return fmt.Errorf("these nodes do not answer, or must be upgraded first: %s",
+			strings.Join(answers.Missing, ", "))
 	}
 	return errors.New("some sessions are moving to another node")
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
 )
@@ -42,7 +43,7 @@ func (o *operation) uncheckedNamesHere(context.Context, struct{}) ([]string, err
 			unchecked[c.Username] = true
 		}
 	}
-	names := slices.Sorted(maps.Keys(unchecked))
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(unchecked)), o.Console.IsRemoved)
 	return names[:min(len(names), maxNamed)], nil
 }
 
@@ -73,4 +74,37 @@ func (o *operation) checkNobodyIsLockedOut(ctx context.Context, own string) erro
 		"broker begins to check all passwords. That may lock out the clients with the usernames "+
 		strings.Join(slices.Compact(others), ", ")+". Give them logins first, as the guide "+
 		"\"Closing an open broker\" shows")
+}
+
+// isNameInUseHere reports whether a session of this node, or a recent connection, has a username.
+func (o *operation) isNameInUseHere(_ context.Context, name string) (bool, error) {
+	for session := range o.Broker.Sessions() {
+		if user, _ := session.Username(); user == name && session.Tenant() == "" {
+			return true, nil
+		}
+	}
+	isOfUser := func(e timeline.Event) bool { return e.User == name && e.Tenant == "" }
+	for page := range o.Timeline.Pages(timeline.Filter{Events: []reason.Event{reason.Connected}}) {
+		if slices.ContainsFunc(page, isOfUser) {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// checkNoCertificateIsReplaced refuses to tie a name to a new key while a client uses that name, as
+// one with a certificate of "unio cert client" does.
+func (o *operation) checkNoCertificateIsReplaced(ctx context.Context, name string) error {
+	if o.Console.IsRemoved(name) {
+		return nil
+	}
+	answers, err := o.isNameInUse.Send(ctx, name, "")
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(answers.All, func(a fanout.Answer[bool]) bool { return a.Value }) {
+		return admin.NewProblem(http.StatusConflict, "would_lock_out", "a client has the username "+
+			name+" already. It would be locked out until it has the new certificate")
+	}
+	return nil
 }

@@ -66,6 +66,7 @@ type operation struct {
 	ids            *ClientIDs
 	decide         func(explain.Question) (*explain.Answer, error)
 	uncheckedNames *fanout.Request[struct{}, []string]
+	isNameInUse    *fanout.Request[string, bool]
 }
 
 // Mount adds the operation. decide answers a question by the rules in force.
@@ -75,6 +76,7 @@ func Mount(
 ) {
 	o := &operation{Sources: s, ids: ids, decide: decide}
 	o.uncheckedNames = fanout.Add(s.Nodes, "unchecked-usernames", o.uncheckedNamesHere)
+	o.isNameInUse = fanout.Add(s.Nodes, "username-in-use", o.isNameInUseHere)
 	admin.Add(a, accounts.WriteAccess, admin.Describe(http.MethodPost, "/devices", "add-device",
 		"Users", "Create a login with rights to its own topics, and get what to paste"),
 		func(ctx context.Context, in *struct{ Body NewDevice }) (*addedBody, error) {
@@ -98,6 +100,11 @@ func (o *operation) add(ctx context.Context, d *NewDevice) (*AddedDevice, error)
 	beginsChecks := !d.Cert && o.acceptsAnyUsername()
 	if beginsChecks && !d.Force {
 		if err := o.checkNobodyIsLockedOut(ctx, d.Name); err != nil {
+			return nil, err
+		}
+	}
+	if d.Cert && !d.Force {
+		if err := o.checkNoCertificateIsReplaced(ctx, d.Name); err != nil {
 			return nil, err
 		}
 	}

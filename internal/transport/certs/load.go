@@ -18,14 +18,17 @@ type state struct {
 	challenge *tls.Config
 	infos     []Info
 	warnings  []Warning
+	// mayLackCAs says that a file of CAs has a damaged block.
+	mayLackCAs bool
 }
 
 // loader reads the files that Options name.
 type loader struct {
 	*reader
-	now      time.Time
-	infos    []Info
-	warnings []Warning
+	now        time.Time
+	infos      []Info
+	warnings   []Warning
+	mayLackCAs bool
 }
 
 // load reads everything. It returns the loader even after an error, because the loader knows which
@@ -36,7 +39,7 @@ func load(ctx context.Context, o *Options, acme *acmeManager) (st *state, l *loa
 	if err != nil {
 		return nil, l, err
 	}
-	st.infos, st.warnings = l.infos, l.warnings
+	st.infos, st.warnings, st.mayLackCAs = l.infos, l.warnings, l.mayLackCAs
 	return st, l, nil
 }
 
@@ -174,6 +177,7 @@ func (l *loader) authorities(o *Options, p purpose) ([]*x509.Certificate, error)
 	known := map[[sha256.Size]byte]bool{}
 	add := func(option, file string, b *bundle) {
 		l.warn(option, file, b.notes()...)
+		l.mayLackCAs = l.mayLackCAs || b.isDamaged
 		for _, c := range b.certs {
 			if sum := sha256.Sum256(c.Raw); !known[sum] {
 				known[sum] = true

@@ -98,6 +98,7 @@ type bundle struct {
 	unreadable []error
 	// passedOver describes all other blocks that are not used, except for keys.
 	passedOver []string
+	isDamaged  bool // A block is cut off, or no PEM in another way.
 }
 
 // notes describes all that is not used.
@@ -122,6 +123,7 @@ func readBundle(content []byte, p purpose) (*bundle, error) {
 		}
 	}
 	if damaged := bytes.Count(content, []byte(beginning)) - len(all); damaged > 0 {
+		b.isDamaged = true
 		b.passedOver = append(b.passedOver, fmt.Sprintf("%d of its blocks cannot be read; want "+
 			"BEGIN and END on lines of their own, and only Base64 between them", damaged))
 	}

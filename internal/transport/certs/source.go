@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
+	"crypto/x509"
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -133,12 +135,17 @@ func (st *state) configFor(hello *tls.ClientHelloInfo) *tls.Config {
 // Verify checks the certificate of a client again after its handshake, against the authorities and
 // revocation lists that are in force now.
 func (s *Source) Verify(client tls.ConnectionState) error {
-	verify := s.state.Load().config.VerifyConnection
+	st := s.state.Load()
+	verify := st.config.VerifyConnection
 	if verify == nil {
 		return nil
 	}
 	client.VerifiedChains = nil // the authorities may have changed since
-	return verify(client)
+	err := verify(client)
+	if _, isUnknown := errors.AsType[x509.UnknownAuthorityError](err); isUnknown && st.mayLackCAs {
+		return &UndecidedError{err.Error()}
+	}
+	return err
 }
 
 // Certificates returns the certificates and revocation lists that are in force, in the order of the

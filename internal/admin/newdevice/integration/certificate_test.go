@@ -252,6 +252,41 @@ func TestARevocationDisconnectsAClientAndAnExpiredListDoesNot(t *testing.T) {
 	bystander.Ping()
 }
 
+func TestACAFileThatIsCutOffDisconnectsNobody(t *testing.T) {
+	t.Parallel()
+	ca, other := newAuthority(t), newAuthority(t)
+	address, lines := ca.listener(t)
+	s := start(t, lines...)
+	pair := s.addWithCertificate("kitchen")
+	connected := s.expectCertificate(address, pair, true)
+	own := ca.CertPEM()
+	testenv.WriteFile(t, ca.dir+"/ca.crt", string(other.CertPEM())+string(own[:len(own)-100]))
+	s.check(s.Reload(s.config.Parse(t)))
+	s.expectCertificate(address, pair, false)
+	connected.Ping()
+
+	testenv.WriteFile(t, ca.dir+"/ca.crt", string(other.CertPEM()))
+	s.check(s.Reload(s.config.Parse(t)))
+	servertest.Expect[*mqtt.Disconnect](connected)
+}
+
+func TestACertificateInUseIsReplacedOnlyByForce(t *testing.T) {
+	t.Parallel()
+	ca := newAuthority(t)
+	address, lines := ca.listener(t)
+	s := start(t, lines...)
+	template := *s.addWithCertificate("model").Cert
+	template.Subject.CommonName, template.RawSubject = "live", nil
+	s.expectCertificate(address, ca.sign(t, &pki.Pair{Cert: &template}, false), true)
+	request := newdevice.NewDevice{Name: "live", Cert: true}
+	if _, err := s.try(request); err == nil || !strings.Contains(err.Error(), "locked out") {
+		t.Errorf("got %v", err)
+	}
+	request.Force = true
+	_, err := s.try(request)
+	s.check(err)
+}
+
 func hasEnded(err error) bool { return err != nil && !errors.Is(err, os.ErrDeadlineExceeded) }
 
 func TestInAClusterTheClientsOfARemovedCAAreDisconnectedWhereverTheirSessionsAre(t *testing.T) {

@@ -40,3 +40,11 @@ func TestARemovedNameLogsInWhenAPasswordFileHasIt(t *testing.T) {
 	s.check(s.Reload(s.config.Parse(t)))
 	s.expectLogin("joe", "secret", mqtt.Success)
 }
+
+func TestTheOnlyDeviceCanBeReplacedByOneWithAnotherName(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	s.expectLogin("kitchen", s.add("kitchen").Password, mqtt.Success)
+	s.deleteUser("(console)", "kitchen")
+	s.expectLogin("porch", s.add("porch").Password, mqtt.Success)
+}
