@@ -414,7 +414,7 @@ func (ls *layerStack) verify(nc net.Conn) error {
 			}
 		case *tlsconn.Conn:
 			err = ls.certs.Verify(c.ConnectionState())
-			if _, isUnknown := errors.AsType[*certs.UndecidedError](err); isUnknown {
+			if _, isUnknown := errors.AsType[*certs.NoListError](err); isUnknown {
 				err = fmt.Errorf("%w: %w", err, mqtt.ServerUnavailable)
 			}
 		}

@@ -74,7 +74,8 @@ func (u *Undo) write(r *Record, part []*store.Message, size int64) error {
 	if err := u.putPartWith(new(store.Tx), &now, now.Parts-1, part); err != nil {
 		return err
 	}
-	if *r = now; !known {
+	*r = now
+	if !known {
 		u.records = append(u.records, r)
 		u.schedule()
 	}

@@ -38,8 +38,8 @@ func (s *routes) mountSchemas(a *admin.API) {
 		func(context.Context, *struct{}) (*struct{ Body flow.Definitions }, error) {
 			return &struct{ Body flow.Definitions }{s.Flows.Definitions()}, nil
 		})
-	mountChanges(a, "schema", s.Flows.SetSchema, s.Flows.DeleteSchema)
-	mountChanges(a, "validation", s.Flows.SetValidation, s.Flows.DeleteValidation)
+	mountChanges(a, "schema", false, s.Flows.SetSchema, s.Flows.DeleteSchema)
+	mountChanges(a, "validation", true, s.Flows.SetValidation, s.Flows.DeleteValidation)
 }
 
 type newDefinition[T any] struct {
@@ -47,13 +47,19 @@ type newDefinition[T any] struct {
 	Body T
 }
 
+// mountChanges adds the operations that save and delete a kind of definition. movesPayloads says
+// that one can send the messages of any topic elsewhere.
 func mountChanges[T any](
-	a *admin.API, noun string, set func(string, T) error, remove func(string) error,
+	a *admin.API, noun string, movesPayloads bool,
+	set func(string, T) error, remove func(string) error,
 ) {
 	path := "/" + noun + "s/{id}"
 	admin.Add(a, accounts.WriteFlows,
 		admin.Describe(http.MethodPut, path, "set-"+noun, flowsTag, "Create or replace a "+noun),
 		func(ctx context.Context, in *newDefinition[T]) (*struct{}, error) {
+			if movesPayloads && !admin.CallerOf(ctx).May(accounts.ReadPayloads) {
+				return changed(ctx, in.Name, errNeedsPayloads("a "+noun))
+			}
 			return changed(ctx, in.Name, set(in.Name, in.Body))
 		})
 	admin.Add(a, accounts.WriteFlows,

@@ -18,17 +18,18 @@ type state struct {
 	challenge *tls.Config
 	infos     []Info
 	warnings  []Warning
-	// mayLackCAs says that a file of CAs has a damaged block.
-	mayLackCAs bool
+	// hasDamagedCAFile says that a block of the cafile cannot be read.
+	hasDamagedCAFile bool
 }
 
 // loader reads the files that Options name.
 type loader struct {
 	*reader
-	now        time.Time
-	infos      []Info
-	warnings   []Warning
-	mayLackCAs bool
+	now      time.Time
+	infos    []Info
+	warnings []Warning
+
+	hasDamagedCAFile bool
 }
 
 // load reads everything. It returns the loader even after an error, because the loader knows which
@@ -39,7 +40,7 @@ func load(ctx context.Context, o *Options, acme *acmeManager) (st *state, l *loa
 	if err != nil {
 		return nil, l, err
 	}
-	st.infos, st.warnings, st.mayLackCAs = l.infos, l.warnings, l.mayLackCAs
+	st.infos, st.warnings, st.hasDamagedCAFile = l.infos, l.warnings, l.hasDamagedCAFile
 	return st, l, nil
 }
 
@@ -177,7 +178,6 @@ func (l *loader) authorities(o *Options, p purpose) ([]*x509.Certificate, error)
 	known := map[[sha256.Size]byte]bool{}
 	add := func(option, file string, b *bundle) {
 		l.warn(option, file, b.notes()...)
-		l.mayLackCAs = l.mayLackCAs || b.isDamaged
 		for _, c := range b.certs {
 			if sum := sha256.Sum256(c.Raw); !known[sum] {
 				known[sum] = true
@@ -197,6 +197,7 @@ func (l *loader) authorities(o *Options, p purpose) ([]*x509.Certificate, error)
 			return nil, &OptionError{"cafile", o.CAFile, err}
 		}
 		add("cafile", o.CAFile, b)
+		l.hasDamagedCAFile = b.isDamaged
 	}
 	if o.CAPath != "" {
 		files, err := l.list("capath", o.CAPath)

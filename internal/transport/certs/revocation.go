@@ -224,11 +224,10 @@ func (l *revocationList) current(now time.Time) bool {
 		(l.list.NextUpdate.IsZero() || !now.After(l.list.NextUpdate))
 }
 
-// An UndecidedError means that the files cannot tell whether a certificate is valid: no list is
-// current, or a CA may be in a damaged block.
-type UndecidedError struct{ text string }
+// A NoListError means that no current list says whether a certificate is revoked.
+type NoListError struct{ text string }
 
-func (e *UndecidedError) Error() string { return e.text }
+func (e *NoListError) Error() string { return e.text }
 
 // check looks for the certificates of a verified chain in the lists. For the first one, the
 // client's, there must be a current list; see the package documentation.
@@ -261,11 +260,11 @@ func (r *revocation) check(chain []*x509.Certificate, now time.Time) error {
 		switch {
 		case checked || i > 0:
 		case len(lists) > 0:
-			return &UndecidedError{fmt.Sprintf(
+			return &NoListError{fmt.Sprintf(
 				"the revocation list of %q is expired or not yet valid: renew crlfile %s",
 				issuer.Subject, r.file)}
 		default:
-			return &UndecidedError{fmt.Sprintf(
+			return &NoListError{fmt.Sprintf(
 				"crlfile %s has no revocation list of %q, which signed the client's certificate",
 				r.file, issuer.Subject)}
 		}

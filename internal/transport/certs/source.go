@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"slices"
 	"sync"
@@ -67,6 +66,9 @@ func (s *Source) Replace(ctx context.Context, o Options) error {
 	return err
 }
 
+var errDamagedBlock = errors.New("a block of it is cut off or damaged; want BEGIN and END on " +
+	"lines of their own, and only Base64 between them")
+
 // reload reads everything that o names, and puts it in force if it has no error. changed reports
 // whether any file differs from the last reload. The caller holds mu.
 func (s *Source) reload(ctx context.Context, o Options) (changed bool, err error) {
@@ -81,6 +83,10 @@ func (s *Source) reload(ctx context.Context, o Options) (changed bool, err error
 	s.seen = l.digest()
 	if err != nil {
 		return changed, err
+	}
+	// The missing CA may be one that is in force, and its clients would be locked out.
+	if old := s.state.Load(); old != nil && st.hasDamagedCAFile && !old.hasDamagedCAFile {
+		return changed, &OptionError{"cafile", o.CAFile, errDamagedBlock}
 	}
 	o.ALPN = slices.Clone(o.ALPN)
 	s.options, s.acme = o, acme
@@ -135,17 +141,12 @@ func (st *state) configFor(hello *tls.ClientHelloInfo) *tls.Config {
 // Verify checks the certificate of a client again after its handshake, against the authorities and
 // revocation lists that are in force now.
 func (s *Source) Verify(client tls.ConnectionState) error {
-	st := s.state.Load()
-	verify := st.config.VerifyConnection
+	verify := s.state.Load().config.VerifyConnection
 	if verify == nil {
 		return nil
 	}
 	client.VerifiedChains = nil // the authorities may have changed since
-	err := verify(client)
-	if _, isUnknown := errors.AsType[x509.UnknownAuthorityError](err); isUnknown && st.mayLackCAs {
-		return &UndecidedError{err.Error()}
-	}
-	return err
+	return verify(client)
 }
 
 // Certificates returns the certificates and revocation lists that are in force, in the order of the

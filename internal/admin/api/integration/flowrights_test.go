@@ -101,4 +101,9 @@ func TestAFlowWithoutAConfinedUserNeedsTheRightToReadPayloads(t *testing.T) {
 	put(reader, "/flows/all", all, true)
 	put(writer, "/connectors/hook", hook, false)
 	put(reader, "/connectors/hook", hook, true)
+	redirect := flow.Keys{
+		"sql": `SELECT * FROM "#" WHERE 1 = 2`, "on_failure": "redirect", "redirect_prefix": "in/",
+	}
+	put(writer, "/validations/v", redirect, false)
+	put(reader, "/validations/v", redirect, true)
 }

@@ -252,7 +252,7 @@ func TestARevocationDisconnectsAClientAndAnExpiredListDoesNot(t *testing.T) {
 	bystander.Ping()
 }
 
-func TestACAFileThatIsCutOffDisconnectsNobody(t *testing.T) {
+func TestACAFileThatIsCutOffLocksNobodyOut(t *testing.T) {
 	t.Parallel()
 	ca, other := newAuthority(t), newAuthority(t)
 	address, lines := ca.listener(t)
@@ -261,9 +261,11 @@ func TestACAFileThatIsCutOffDisconnectsNobody(t *testing.T) {
 	connected := s.expectCertificate(address, pair, true)
 	own := ca.CertPEM()
 	testenv.WriteFile(t, ca.dir+"/ca.crt", string(other.CertPEM())+string(own[:len(own)-100]))
-	s.check(s.Reload(s.config.Parse(t)))
-	s.expectCertificate(address, pair, false)
+	if err := s.Reload(s.config.Parse(t)); err == nil || !strings.Contains(err.Error(), "cut off") {
+		t.Errorf("the reload gives %v", err)
+	}
 	connected.Ping()
+	connected = s.expectCertificate(address, pair, true)
 
 	testenv.WriteFile(t, ca.dir+"/ca.crt", string(other.CertPEM()))
 	s.check(s.Reload(s.config.Parse(t)))
