@@ -457,7 +457,8 @@ func (s *Listening) reloadLayers(cfg *config.Config, next []*layerStack) {
 			continue
 		}
 		if err := l.layers.follow(cfg, next[i], s.keyLog); err != nil {
-			// a file has changed since Prepare read it
+			// A file has changed since Prepare read it, or the cafile has become damaged.
+			l.layers.unloaded.Store(true)
 			s.o.Log.Error(fmt.Sprintf("listener %s: the TLS files were not loaded: %v",
 				l.config.Name(), err))
 		}

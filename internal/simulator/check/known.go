@@ -30,6 +30,18 @@ var knownFaults = []predicate{
 		}
 		return false
 	}},
+	// TODO: A site that goes on after a pause reads a remote change together with its own. If that
+	// leaves at QoS 0 first, the remote one looks like a reaction to it, and wins.
+	{"reaction-after-pause", rules(undoneChange), func(m *model, v *violation) bool {
+		t := v.shared
+		return v.site == local && t.values[local] == t.values[remote] && t.line.QoS == 0 &&
+			slices.ContainsFunc(m.Disturbances, func(d *history.Disturbance) bool {
+				waits := func(p *publication) bool { return d.Overlaps(p.earliest, p.earliest) }
+				return d.Do == plan.Pause && slices.Contains(d.Sites, local) &&
+					slices.ContainsFunc(m.mayBeLast(t.changes[local]), waits) &&
+					slices.ContainsFunc(t.changes[remote], waits)
+			})
+	}},
 	// TODO: If the clock is set back, and the broker crashes before a stream has stored the end of
 	// its era, the messages in between count as older than the jump, and are corrected for it.
 	{"era-lost-in-crash", rules(wrongTime), func(m *model, v *violation) bool {

@@ -261,8 +261,11 @@ func TestACAFileThatIsCutOffLocksNobodyOut(t *testing.T) {
 	connected := s.expectCertificate(address, pair, true)
 	own := ca.CertPEM()
 	testenv.WriteFile(t, ca.dir+"/ca.crt", string(other.CertPEM())+string(own[:len(own)-100]))
-	if err := s.Reload(s.config.Parse(t)); err == nil || !strings.Contains(err.Error(), "cut off") {
-		t.Errorf("the reload gives %v", err)
+	s.check(s.Reload(s.config.Parse(t)))
+	var problems struct{ Items []struct{ Text string } }
+	s.check(s.Admin.Do(t.Context(), "GET", "/problems", nil, nil, &problems))
+	if !strings.Contains(fmt.Sprint(problems), "TLS files") {
+		t.Errorf("the problems are %v", problems)
 	}
 	connected.Ping()
 	connected = s.expectCertificate(address, pair, true)
