@@ -413,8 +413,11 @@ func (ls *layerStack) verify(nc net.Conn) error {
 				err = errors.New("its pre-shared key is not the one of the psk_file any more")
 			}
 		case *tlsconn.Conn:
-			err = ls.certs.Verify(c.ConnectionState())
-			if _, isUnknown := errors.AsType[*certs.NoListError](err); isUnknown {
+			state := c.ConnectionState()
+			err = ls.certs.Verify(state)
+			// Like the other options of a listener, require_certificate is for new clients.
+			_, isUnknown := errors.AsType[*certs.NoListError](err)
+			if isUnknown || err != nil && len(state.PeerCertificates) == 0 {
 				err = fmt.Errorf("%w: %w", err, mqtt.ServerUnavailable)
 			}
 		}
