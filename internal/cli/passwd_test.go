@@ -149,7 +149,8 @@ func TestPasswdKeepsTheUsersThatCreateRemoves(t *testing.T) {
 		t.Errorf("the copy is %v, %v", info, err)
 	}
 
-	if err := errors.Join(os.Remove(file+".replaced"), os.Mkdir(file+".replaced", 0o700)); err != nil {
+	copyPath := file + ".replaced"
+	if err := errors.Join(os.Remove(copyPath), os.Mkdir(copyPath, 0o700)); err != nil {
 		t.Fatal(err)
 	}
 	if stderr := create("lamp", "amber-3"); !strings.Contains(stderr, "No copy could be kept") {

@@ -232,9 +232,10 @@ func (t *target) deleteTenantUsers() *cobra.Command {
 		Use: "delete TENANT USER...", Short: "Delete users, with their sessions and delayed messages",
 		Args: cobra.MinimumNArgs(2),
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			return t.eachEnding(cmd, args[1:], "deleted", func(user string, e *removal.Ended) error {
+			remove := func(user string, e *removal.Ended) error {
 				return c.Do(cmd.Context(), http.MethodDelete, userPath(args[0], user), nil, nil, e)
-			})
+			}
+			return t.eachEnding(cmd, args[1:], "deleted", remove)
 		}),
 	}
 }

@@ -161,7 +161,8 @@ func TestEachFaultOfLoginsAndReloadsIsFound(t *testing.T) {
 			s.intrude(late)
 		}, "displaced"},
 		"a successor with the old session": {
-			func(s *loginScene) { s.succeed(late, true).SessionPresent = true }, "inherited-session",
+			func(s *loginScene) { s.succeed(late, true).SessionPresent = true },
+			"inherited-session",
 		},
 		"a successor without it": {func(s *loginScene) { s.succeed(late, true) }, ""},
 		"a session that a reload has ended": {

@@ -146,7 +146,8 @@ func (g *generator) moveUsersToConsole() {
 			g.LoginChanges = append(g.LoginChanges, Change{Setting: s})
 		}
 		g.LoginChanges = append(g.LoginChanges,
-			Change{At: length / 2, Setting: s, Removes: true}, Change{At: length * 7 / 8, Setting: s})
+			Change{At: length / 2, Setting: s, Removes: true},
+			Change{At: length * 7 / 8, Setting: s})
 	}
 }
 

@@ -89,7 +89,8 @@ func TestAFlowWithoutAConfinedUserNeedsTheRightToReadPayloads(t *testing.T) {
 	put := func(key *adminclient.Client, path string, body any, isAllowed bool) {
 		t.Helper()
 		err := key.Do(t.Context(), "PUT", path, nil, body, nil)
-		if isAllowed != (err == nil) || err != nil && !strings.Contains(err.Error(), "payloads:read") {
+		isOtherError := err != nil && !strings.Contains(err.Error(), "payloads:read")
+		if isAllowed != (err == nil) || isOtherError {
 			t.Errorf("%s %+v: %v", path, body, err)
 		}
 	}
