@@ -15,6 +15,8 @@ type removedUser struct{ Body removal.Ended }
 
 // deleteUser also ends what is left of a user that is gone already, as after a reload or a request
 // that was cut short.
+//
+// TODO: Tenants.deleteUser has the same rule for an unknown user. Move it into Remover.Remove.
 func (s *Sources) deleteUser(ctx context.Context, in *fileUserName) (*removedUser, error) {
 	admin.Note(ctx, slog.String("file", in.File), slog.String("user", in.Name))
 	isUnknown := false

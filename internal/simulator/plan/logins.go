@@ -134,6 +134,9 @@ func (g *generator) drawLogins() {
 }
 
 // moveUsersToConsole also removes all users halfway, the last one too, and later adds them again.
+//
+// TODO: In some plans no listener takes the console's users, so adding the first one fails, as with
+// SEED=519087424 and 519087436. Tenants may be the cause. Find out whether the plan is wrong.
 func (g *generator) moveUsersToConsole() {
 	for i := range g.Logins {
 		l := &g.Logins[i]
